@@ -13,7 +13,6 @@ package final class BackendLoad: Sendable {
         /// Those that failed by the backend's fault.
         package var failed: Int
 
-        /// Totals, by default nothing.
         package init(ended: Int = 0, nanoseconds: Int = 0, failed: Int = 0) {
             self.ended = ended
             self.nanoseconds = nanoseconds

@@ -22,7 +22,6 @@ struct Gate: @unchecked Sendable {
         limit = backend.isOpen ? Int32(clamping: backend.maxConnections ?? .max) : 0
     }
 
-    /// What is in flight now.
     var inFlight: Int { counter.pointee.load(ordering: .relaxed) }
 
     /// Whether the limit allows one more while this many are in flight.

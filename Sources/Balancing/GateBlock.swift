@@ -43,7 +43,6 @@ struct GateBlock: @unchecked Sendable {
         return scores
     }
 
-    /// What is in flight now.
     var inFlight: SIMD8<Int32> {
         @inline(__always)
         get {

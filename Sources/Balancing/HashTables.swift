@@ -8,7 +8,6 @@ struct HashTables: Sendable {
     /// A hash of each rank's name, for rendezvous hashing.
     let rankHashes: [UInt64]
 
-    /// The tables of the hash algorithms.
     enum Mapping: Sendable {
         case nothing
         case alias(AliasTable)

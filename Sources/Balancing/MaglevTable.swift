@@ -15,7 +15,6 @@ struct MaglevTable: Sendable {
     /// The rank that owns each slot.
     private let ranks: [UInt32]
 
-    /// How many slots there are.
     var count: Int { ranks.count }
 
     /// A table in O(slots * log(slots)) on the average.

@@ -62,7 +62,6 @@ package final class PickTable: Sendable {
     /// The greatest weight; it limits the sum of weights, and so the memory of a schedule.
     package static let weightMax = 256
 
-    /// How backends are chosen.
     package let algorithm: BalancingAlgorithm
     /// The turn counter, shared with the tables before and after this one.
     package let cursor: RoundRobinCursor
@@ -144,7 +143,6 @@ package final class PickTable: Sendable {
         }
     }
 
-    /// How many backends there are, usable or not.
     package var count: Int { gates.count }
 
     /// How many backends may take new work.

@@ -8,7 +8,6 @@ package struct Tried: Sendable, Equatable {
     /// Indices in the order of insertion; unused places hold a value no index has.
     private var indices = SIMD4<UInt32>(repeating: .max)
 
-    /// How many backends were tried.
     package private(set) var count = 0
 
     package init() {}

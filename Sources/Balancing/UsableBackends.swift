@@ -36,7 +36,6 @@ struct UsableBackends: Sendable {
         }
     }
 
-    /// How many there are.
     var count: Int { gates.count }
 
     /// The configured index of the usable backend at `position`.
@@ -44,7 +43,6 @@ struct UsableBackends: Sendable {
         Int(indices[position])
     }
 
-    /// Whether there is a backend that was not tried.
     func hasOther(than tried: Tried) -> Bool {
         indices.contains { !tried.contains(Int($0)) }
     }

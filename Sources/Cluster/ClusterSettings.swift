@@ -28,7 +28,6 @@ package struct ClusterSettings: Sendable {
     package var nodeName: String
     /// When the process began, in milliseconds since 1970.
     package var epoch: UInt64
-    /// The node's facts at the start.
     package var facts: NodeFacts
     /// Where UDP and TCP listen, both on one port; port 0 for one of the kernel's choice.
     ///

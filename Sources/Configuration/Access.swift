@@ -93,7 +93,6 @@ extension Route {
         package var claimHeaders: [HeaderLine]
     }
 
-    /// Where the keys of tokens are.
     package enum KeyPlace: Sendable, Equatable {
         /// `jwks_file`.
         case file(String)

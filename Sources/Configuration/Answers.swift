@@ -47,7 +47,6 @@ package struct Answers: Sendable, Equatable {
         }
     }
 
-    /// An entry of `error_pages`.
     package struct ErrorPage: Sendable, Equatable {
         /// One status, or all from 400 to 499 or from 500 to 599.
         package var statuses: ClosedRange<Int>
@@ -56,7 +55,6 @@ package struct Answers: Sendable, Equatable {
         /// The absolute path of a file.
         package var path: String
 
-        /// What is in a page's file.
         package enum Format: String, Sendable, CaseIterable {
             /// A page for people.
             case html
@@ -68,7 +66,6 @@ package struct Answers: Sendable, Equatable {
         }
     }
 
-    /// The `compression` of answers.
     package struct Compression: Sendable, Equatable {
         /// Whether answers are compressed; a route can switch off what its listener has switched on.
         package var isOn = true
@@ -87,7 +84,6 @@ package struct Answers: Sendable, Equatable {
         /// Default 1, as nginx and HAProxy: the next ones cost several times the processor's time for some per cent.
         package var level = 1
 
-        /// A way to compress.
         package enum Encoding: String, Sendable, CaseIterable {
             /// RFC 8878.
             case zstd
@@ -113,7 +109,6 @@ package struct Answers: Sendable, Equatable {
         }
     }
 
-    /// The `rewrite_back` of answers.
     package struct RewriteBack: Sendable, Equatable {
         /// Which URIs are rewritten besides those that the lists below name.
         package var scope = Scope.hosts

@@ -2,7 +2,6 @@
 ///
 /// It holds on every node of the cluster, whatever the node's file, a name or a list of backends says.
 package struct BackendAddition: Sendable, Hashable {
-    /// What was decided.
     package enum Change: Sendable, Hashable {
         /// The pool has the backend, with this weight, 0 to 256, and otherwise as an entry of the configuration that is nothing
         /// but an address. Where an entry of the pool's own has the address, that one holds.
@@ -13,7 +12,6 @@ package struct BackendAddition: Sendable, Hashable {
 
     /// Where the backend listens, in its ``Endpoint/canonical`` form; a host name is looked up like that of a configured backend.
     package var address: Endpoint
-    /// What was decided.
     package var change: Change
 
     /// States a decision about an address in any form.

@@ -54,7 +54,6 @@ package struct Certificates: Sendable, Equatable {
 
     /// Ties the cluster's ACME account to one that somebody has made on the authority's web site (external account binding).
     package struct Account: Sendable, Equatable {
-        /// The key's name.
         package var keyID: String
         /// The file that has the key, in base64 as the authority shows it.
         package var keyFile: String
@@ -81,7 +80,6 @@ package struct Certificates: Sendable, Equatable {
         package struct Server: Sendable, Equatable {
             /// Where it is: `.ip`.
             package var address: Endpoint
-            /// The key's name there.
             package var keyName: String
             /// The file with the key in base64, for HMAC-SHA256.
             package var keyFile: String

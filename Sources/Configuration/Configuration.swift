@@ -35,7 +35,6 @@ package struct Configuration: Sendable, Equatable {
     /// Tables that values of requests are looked up in, in the file's order; default none.
     package var maps: [ValueMap] = []
 
-    /// The `health` section.
     package struct Health: Sendable, Equatable {
         /// `FileDescriptorName=` of a socket unit, shared by the instances of a host: its answer is the host's.
         package var socket: String?
@@ -49,7 +48,6 @@ package struct Configuration: Sendable, Equatable {
         }
     }
 
-    /// The `node` section.
     package struct NodeSettings: Sendable, Equatable {
         /// Name of the node; nil means the host's name.
         package var name: String?
@@ -92,7 +90,6 @@ package struct Configuration: Sendable, Equatable {
         package var deadline: Duration
     }
 
-    /// The `log` section.
     package struct Log: Sendable, Equatable {
         /// Least severe level written: trace, debug, info, notice, warning, error or critical; default info.
         package var level: Level
@@ -114,7 +111,6 @@ package struct Configuration: Sendable, Equatable {
             case trace, debug, info, notice, warning, error, critical
         }
 
-        /// A destination of the access log.
         package enum AccessDestination: Sendable, Equatable {
             case off
             case stdout

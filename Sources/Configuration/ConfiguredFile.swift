@@ -42,7 +42,6 @@ package enum ConfiguredFile: Sendable, Hashable {
     }
 }
 
-/// What is wrong with a file.
 package struct FileProblem: Sendable, Equatable {
     /// What it is and how to mend it; one line.
     package var message: String

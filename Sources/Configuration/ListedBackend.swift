@@ -2,17 +2,11 @@
 package struct ListedBackend: Sendable, Equatable {
     /// The address as written unless `name` says otherwise.
     package var name: String
-    /// Where it listens.
     package var address: Endpoint
-    /// Its `weight`.
     package var weight: Int?
-    /// Its `max_connections`.
     package var maxConnections: Int?
-    /// Its `zone`.
     package var zone: String?
-    /// Its `backup`.
     package var backup: Int?
-    /// Its `addresses`.
     package var addresses: Pool.AddressUse?
 
     /// A backend with nothing but a name and an address.

@@ -113,7 +113,6 @@ package struct Listener: Sendable, Equatable {
 package struct Route: Sendable, Equatable {
     /// All conditions must hold; a route without conditions matches everything.
     package var match: Match
-    /// Where matching requests go.
     package var target: Target
     /// A folder in which a file is looked for first; nil for none.
     package var files: Files?
@@ -152,9 +151,7 @@ package struct Route: Sendable, Equatable {
     package struct Match: Sendable, Equatable {
         /// Host patterns, lower case, without port; one must match.
         package var hosts: [Host] = []
-        /// The client's address.
         package var client: Client?
-        /// The path's condition.
         package var path: Path?
         /// Method names, one of which must be the request's (case-sensitive).
         package var methods: [String] = []
@@ -195,14 +192,12 @@ package struct Route: Sendable, Equatable {
         case regex(String)
     }
 
-    /// A name and a condition on its value.
     package struct NamedValue: Sendable, Equatable {
         /// Name of the field, cookie or parameter.
         package var name: String
         package var value: Value
     }
 
-    /// A condition on a value.
     package enum Value: Sendable, Equatable {
         /// The value itself (the short form `name: "value"`).
         case exact(String)

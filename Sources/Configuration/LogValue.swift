@@ -3,17 +3,14 @@ extension Template {
     package enum LogValue: String, Sendable, CaseIterable {
         /// When the request came, as RFC 3339 has it.
         case time
-        /// The listener's name.
         case listener
         /// The client's address, as `client_ip`.
         case client
-        /// The request's method.
         case method
         /// What was asked, as it was sent.
         case target
         /// `HTTP/1.1`, `HTTP/2`, `tcp`, ...
         case `protocol`
-        /// The client's program.
         case userAgent = "user_agent"
         /// The page that led the client here (the field `Referer`).
         case referer
@@ -23,9 +20,7 @@ extension Template {
         case serverName = "server_name"
         /// Who the client has proven to be.
         case user
-        /// The answer's status.
         case status
-        /// The status of a gRPC call.
         case grpcStatus = "grpc_status"
         case pool
         case backend
@@ -63,7 +58,6 @@ extension Template {
         case answeredSeconds = "answered_s"
         /// ``totalTime`` in seconds.
         case totalSeconds = "total_s"
-        /// The request's first line.
         case request
         /// The time as the Common Log Format has it.
         case commonTime = "time_clf"

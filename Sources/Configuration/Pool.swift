@@ -113,11 +113,9 @@ package struct Pool: Sendable, Equatable {
         case template(String)
     }
 
-    /// One upstream server.
     package struct Backend: Sendable, Equatable {
         /// Unique in its pool; the address as written unless `name` says otherwise.
         package var name: String
-        /// Where it listens.
         package var address: Endpoint
         /// Share of the pool's work relative to the others, 0 to 256; 0 takes none.
         ///
@@ -150,18 +148,14 @@ package struct Pool: Sendable, Equatable {
 
     /// A list of backends that is not in the configuration itself.
     package struct BackendSource: Sendable, Equatable {
-        /// Where the list is.
         package var kind: Kind
         /// What the backends of the list have unless it says otherwise; name and address mean nothing.
         package var template: Backend
 
-        /// Where a list is.
         package enum Kind: Sendable, Equatable {
             /// In the SRV records of this name.
             case services(String)
-            /// In this file.
             case file(String)
-            /// At a URL.
             case url(RemoteList)
         }
     }
@@ -261,7 +255,6 @@ package struct HealthCheck: Sendable, Equatable {
         /// What has to be in the body's first 64 KiB; nil, the default, for any body.
         package var expected: Content?
 
-        /// A request with the defaults for all that is not given.
         package init(path: String = "/", host: String? = nil, expectedStatuses: [ClosedRange<Int>] = [200...200]) {
             self.path = path
             self.host = host
@@ -271,7 +264,6 @@ package struct HealthCheck: Sendable, Equatable {
 
     /// Something that a body may have in it.
     package enum Content: Sendable, Equatable {
-        /// These bytes.
         case bytes([UInt8])
         /// What a PCRE2 expression matches.
         case regex(String)

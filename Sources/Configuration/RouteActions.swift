@@ -26,7 +26,6 @@ extension Route {
         package var weight: Int
     }
 
-    /// A change of the path.
     package enum PathChange: Sendable, Equatable {
         /// `path`: another path.
         case whole(String)
@@ -108,7 +107,6 @@ extension Route {
         /// Names in lower case.
         package var remove: [String] = []
 
-        /// Whether nothing changes.
         package var isEmpty: Bool { self.set.isEmpty && self.add.isEmpty && self.remove.isEmpty }
     }
 
@@ -154,14 +152,12 @@ extension Route {
     /// `match.body`: a condition on the request's body, which is held until it is whole.
     package struct Body: Sendable, Equatable {
         package var place: Place
-        /// How it is compared.
         package var test: Test
         /// Bytes of the body at most; a longer one does not match.
         ///
         /// Default 64 KiB: it is held in memory until the route is known.
         package var limit: Int
 
-        /// What of a body is looked at.
         package enum Place: Sendable, Equatable {
             /// `json_pointer` (RFC 6901), as its unescaped tokens; empty for the whole document.
             case json(pointer: [String])

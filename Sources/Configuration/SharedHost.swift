@@ -12,7 +12,6 @@ package struct SharedHost: Sendable {
     /// Gives what keeps an address from being used; nil when nothing does.
     package var obstacle: @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem?
 
-    /// What an address is for.
     package enum AddressUse: Sendable {
         case tcp
         case udp

@@ -19,7 +19,6 @@ package enum UnreadableFile: Error, Equatable {
 
 /// Surroundings without files and variables.
 package struct NoSurroundings: Surroundings {
-    /// There is no host.
     package init() {}
 
     package func bytes(of path: String) throws(UnreadableFile) -> [UInt8] { throw .failure("there are no files here") }
@@ -28,6 +27,5 @@ package struct NoSurroundings: Surroundings {
 
     package func identity(of path: String) -> String { path }
 
-    /// None is set.
     package func variable(_ name: String) -> String? { nil }
 }

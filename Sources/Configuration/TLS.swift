@@ -1,11 +1,9 @@
-/// A certificate with its key, as files.
 package struct CertificateFiles: Sendable, Hashable {
     /// PEM: the certificate, then those that lead to its authority.
     package var certificate: String
     /// PEM: the private key; may be the same file.
     package var key: String
 
-    /// A pair of files.
     package init(certificate: String, key: String) {
         self.certificate = certificate
         self.key = key

@@ -46,7 +46,6 @@ package struct Template: Sendable, Equatable {
     package private(set) var parts: [Part] = []
     /// What stands in `${}` and is no name; it stays as it is.
     package private(set) var unknownNames: [String] = []
-    /// Whether it has values of a request.
     package var hasValues: Bool { parts.contains { if case .value = $0 { true } else { false } } }
 
     package var maps: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }

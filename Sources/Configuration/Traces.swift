@@ -24,7 +24,6 @@ package struct Traces: Sendable, Equatable {
         /// Whether a client's `traceparent` is continued, with what it says of sampling; default true.
         package var followsParents: Bool?
 
-        /// Leaves all settings open.
         package init() {}
 
         /// These settings, with those of a more general section where these are open.

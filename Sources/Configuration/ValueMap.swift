@@ -26,15 +26,11 @@ package struct ValueMap: Sendable, Equatable {
         case regex
     }
 
-    /// The entries of one kind.
     package struct Table: Sendable, Equatable {
-        /// How they are compared.
         package var kind: Kind
-        /// Where they are.
         package var source: Source
     }
 
-    /// Where entries are.
     package enum Source: Sendable, Equatable {
         /// In the configuration.
         case entries([Entry])

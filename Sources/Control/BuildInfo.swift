@@ -1,6 +1,5 @@
 import CVersion
 
-/// What this build of Apus is.
 package enum BuildInfo {
     /// The version, by semantic versioning.
     package static let version = String(cString: apus_version())

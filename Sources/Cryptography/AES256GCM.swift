@@ -4,9 +4,7 @@ import CNettle
 ///
 /// No nonce may be used twice with one key.
 package enum AES256GCM {
-    /// Bytes of a key.
     package static let keySize = 32
-    /// Bytes of a nonce.
     package static let nonceSize = 12
     /// Bytes by which encryption makes a text longer.
     package static let tagSize = 16

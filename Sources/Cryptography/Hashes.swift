@@ -2,10 +2,8 @@ import CNettle
 
 /// SHA-256 (FIPS 180-4).
 package enum SHA256 {
-    /// Bytes of a hash.
     package static let byteCount = 32
 
-    /// Hashes bytes.
     package static func hash(_ bytes: [UInt8]) -> [UInt8] {
         var state = sha256_ctx()
         nettle_sha256_init(&state)
@@ -16,10 +14,8 @@ package enum SHA256 {
 
 /// SHA-1 (FIPS 180-4), for protocols that need it; it is not secure any more.
 package enum SHA1 {
-    /// Bytes of a hash.
     package static let byteCount = 20
 
-    /// Hashes bytes.
     package static func hash(_ bytes: [UInt8]) -> [UInt8] {
         var state = sha1_ctx()
         nettle_sha1_init(&state)

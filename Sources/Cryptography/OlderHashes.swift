@@ -2,10 +2,8 @@ import CNettle
 
 /// MD5 (RFC 1321), for existing password hashes; it is not secure any more.
 package enum MD5 {
-    /// Bytes of a hash.
     package static let byteCount = 16
 
-    /// Hashes bytes.
     package static func hash(_ bytes: [UInt8]) -> [UInt8] {
         var state = md5_ctx()
         nettle_md5_init(&state)

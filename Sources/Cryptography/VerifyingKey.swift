@@ -91,7 +91,6 @@ package enum SignatureAlgorithm: String, Sendable, CaseIterable {
     case es256 = "ES256"
     case es384 = "ES384"
     case es512 = "ES512"
-    /// Ed25519.
     case edDSA = "EdDSA"
 
     fileprivate enum Scheme: Equatable {

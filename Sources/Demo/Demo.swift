@@ -30,7 +30,6 @@ package final class Demo {
     var places: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
     /// Where the cluster's page is: at the node that is never killed.
     var page: String { nodes.last?.page ?? "" }
-    /// The nodes that clients are at.
     var nodesInUse: [DemoNode] { isAtCluster ? nodes : loners }
 
     /// Plays for some seconds, or until the user or the system ends it.

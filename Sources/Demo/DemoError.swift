@@ -1,6 +1,5 @@
 import Glibc
 
-/// Why the demo failed.
 enum DemoError: Error, CustomStringConvertible {
     case noDirectory(Int32)
     case cannotWrite(String, Int32)

@@ -1,6 +1,5 @@
 import Glibc
 
-/// The demo's files in its directory.
 struct DemoFiles {
     let directory: String
 

@@ -30,13 +30,11 @@ extension Discovery {
 
         /// A watched pool and its present backends.
         private struct Watched {
-            /// The pool as it is configured.
             var pool: Pool
             /// Whether it cannot have backends on Unix sockets.
             var refusesUnixSockets: Bool
             /// Operators' additions and removals of its backends.
             var additions: [BackendAddition] = []
-            /// Its present backends.
             var backends: [Pool.Backend] = []
             /// The backends that were last reported to the caller; nil for none.
             var told: [Pool.Backend]?
@@ -65,7 +63,6 @@ extension Discovery {
         /// Pools with changes that were not reported yet.
         private var changed: Set<String> = []
 
-        /// Begins without any pool.
         init(_ settings: Configuration.ResolverSettings = Configuration.ResolverSettings()) {
             lists = KnownLists(settings)
         }
@@ -154,7 +151,6 @@ extension Discovery.StateMachine {
     /// All pools that are watched, in the order of their names.
     var poolNames: [String] { pools.keys.sorted() }
 
-    /// Whether there are changes to report.
     var hasChanges: Bool { !changed.isEmpty }
 
     private mutating func tell(_ name: String) -> Pool? {

@@ -1,6 +1,5 @@
 /// The state of a list that some of a pool's backends are made from.
 package struct SourceReport: Sendable, Equatable {
-    /// What kind of list it is.
     package enum Kind: String, Sendable {
         /// The addresses of a host name.
         case host
@@ -9,21 +8,17 @@ package struct SourceReport: Sendable, Equatable {
         case url
     }
 
-    /// The states of a list.
     package enum State: String, Sendable {
         /// The last look-up returned it.
         case current
         /// The last look-up did not return a list, so the one before stays in use.
         case held
-        /// There is no list.
         case missing
         /// No look-up has ended yet.
         case unknown
     }
 
-    /// The pool's name.
     package var pool: String
-    /// What kind of list it is.
     package var kind: Kind
     /// The host name, the name of the records, the file's path, or the URL without what its query says.
     package var name: String

@@ -4,7 +4,6 @@ package import HTTPWire
 ///
 /// It does no I/O: the caller decides when how much work is done.
 package protocol BodyEncoder: AnyObject {
-    /// The coding that it writes.
     var coding: ContentCoding { get }
     /// Bytes of memory that it holds.
     var heldBytes: Int { get }
@@ -42,6 +41,5 @@ package struct EncodingStep: Equatable, Sendable {
     package var read: Int
     /// Bytes that were written.
     package var written: Int
-    /// Whether the step has done all that was asked for.
     package var isDone: Bool
 }

@@ -6,10 +6,8 @@ package final class GzipEncoder: BodyEncoder {
     /// Allocated separately, since zlib's state has a pointer to it.
     private let stream: UnsafeMutablePointer<z_stream>
 
-    /// See ``BodyEncoder``.
     package let heldBytes: Int
 
-    /// See ``BodyEncoder``.
     package var coding: ContentCoding { .gzip }
 
     /// An encoder that is ready for a body; nil without memory.
@@ -45,10 +43,8 @@ package final class GzipEncoder: BodyEncoder {
         self.stream.deallocate()
     }
 
-    /// See ``BodyEncoder``.
     package func begin() -> Bool { deflateReset(self.stream) == Z_OK }
 
-    /// See ``BodyEncoder``.
     package func encode(
         _ input: UnsafeRawBufferPointer,
         _ purpose: EncodingPurpose,

@@ -6,10 +6,8 @@ package final class QuickGzipEncoder: BodyEncoder {
     private let stream: UnsafeMutablePointer<isal_zstream>
     private let memory: UnsafeMutablePointer<UInt8>
 
-    /// See ``BodyEncoder``.
     package let heldBytes = MemoryLayout<isal_zstream>.size + cisal_level_memory
 
-    /// See ``BodyEncoder``.
     package var coding: ContentCoding { .gzip }
 
     /// An encoder that is ready for a body.
@@ -28,7 +26,6 @@ package final class QuickGzipEncoder: BodyEncoder {
         self.stream.deallocate()
     }
 
-    /// See ``BodyEncoder``.
     package func begin() -> Bool {
         isal_deflate_reset(self.stream)
         // The library has set it to "no header" when it wrote the last body's.
@@ -36,7 +33,6 @@ package final class QuickGzipEncoder: BodyEncoder {
         return true
     }
 
-    /// See ``BodyEncoder``.
     package func encode(
         _ input: UnsafeRawBufferPointer,
         _ purpose: EncodingPurpose,

@@ -1,14 +1,11 @@
 import CZstd
 package import HTTPWire
 
-/// Compresses by libzstd.
 package final class ZstdEncoder: BodyEncoder {
     private let context: OpaquePointer
 
-    /// See ``BodyEncoder``.
     package let heldBytes: Int
 
-    /// See ``BodyEncoder``.
     package var coding: ContentCoding { .zstd }
 
     /// An encoder that is ready for a body; nil without memory.
@@ -38,10 +35,8 @@ package final class ZstdEncoder: BodyEncoder {
 
     deinit { ZSTD_freeCCtx(self.context) }
 
-    /// See ``BodyEncoder``.
     package func begin() -> Bool { ZSTD_isError(ZSTD_CCtx_reset(self.context, ZSTD_reset_session_only)) == 0 }
 
-    /// See ``BodyEncoder``.
     package func encode(
         _ input: UnsafeRawBufferPointer,
         _ purpose: EncodingPurpose,

@@ -11,7 +11,6 @@ package enum FileAnswer {
     case folder
 }
 
-/// The head of an answer with a file.
 struct FileHead {
     private let facts: FileFacts
     private let type: [UInt8]
@@ -27,7 +26,6 @@ struct FileHead {
         self.isChosen = isChosen
     }
 
-    /// The status that a verdict leads to.
     static func status(of verdict: FileConditions.Verdict) -> Int {
         switch verdict {
         case .whole: 200

@@ -45,7 +45,6 @@ struct FileConditions {
         if all.allSatisfy(\.isEmpty) { return nil }
     }
 
-    /// What a client gets.
     enum Verdict: Equatable {
         case whole
         case part(Range<Int>)

@@ -92,7 +92,6 @@ struct MediaTypes {
     /// What browsers save instead of showing it.
     private static let unknown = Array("application/octet-stream".utf8)
 
-    /// The type of the file with this path.
     func type(of path: [UInt8]) -> [UInt8] {
         let name = path[(path.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0)...]
         guard let dot = name.lastIndex(of: UInt8(ascii: ".")) else { return Self.unknown }

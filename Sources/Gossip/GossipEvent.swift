@@ -26,7 +26,6 @@ package enum GossipEvent: Sendable {
     /// A transfer or stream probe asked for by ``GossipEffect/exchange(id:to:request:)`` ended: the other's answer, and
     /// who gave it, or nil when it could not be reached or did not answer in time.
     case exchangeEnded(id: UInt64, answer: [UInt8]?, sender: MemberIdentity?)
-    /// This node's facts changed.
     case facts(NodeFacts)
     /// The addresses at which others reach this node now; the first is the only one that members of earlier releases use.
     case addresses([PeerAddress])
@@ -97,9 +96,7 @@ package enum GossipEffect: Sendable, Equatable {
 package enum GossipNote: Sendable, Equatable {
     /// A member came up or came back.
     case memberUp(MemberIdentity)
-    /// A member does not answer.
     case memberSuspect(MemberIdentity, accuser: String)
-    /// A member is declared dead.
     case memberDead(MemberIdentity)
     /// A member announced that it leaves.
     case memberLeft(MemberIdentity)

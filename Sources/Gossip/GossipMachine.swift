@@ -27,7 +27,6 @@ package struct GossipMachine: Sendable {
     /// The wall clock, in milliseconds since 1970.
     var wall: UInt64 = 0
     var life = Life.idle
-    /// When it began.
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false

@@ -35,7 +35,6 @@ package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
     @inlinable
     package var count: Int { Int(length) }
 
-    /// Whether the range holds no byte.
     @inlinable
     package var isEmpty: Bool { length == 0 }
 

@@ -9,7 +9,6 @@ struct ByteWriter {
         cursor = start
     }
 
-    /// Number of bytes written.
     @inline(__always)
     var count: Int { start.distance(to: cursor) }
 

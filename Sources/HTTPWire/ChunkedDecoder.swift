@@ -28,7 +28,6 @@ package enum ChunkedError: Error, Equatable, Sendable {
     case sizeLineTooLong
     /// A chunk's data is not followed by CRLF.
     case missingLineEnd
-    /// A trailer line is malformed.
     case malformedTrailer(HeadError)
     /// The trailer section is longer than its limit or has more fields.
     case trailersTooLarge

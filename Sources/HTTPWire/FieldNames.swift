@@ -17,10 +17,8 @@ package struct FieldNames: Sendable {
         self.lengths = NameLengths()
     }
 
-    /// Whether there are none.
     package var isEmpty: Bool { self.names.isEmpty }
 
-    /// Whether a name is one of them.
     package func contains(_ name: UnsafeRawBufferPointer) -> Bool {
         guard self.lengths.mayContain(name.count) else { return false }
         return self.names.contains { wanted in

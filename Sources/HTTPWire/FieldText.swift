@@ -28,7 +28,6 @@ package enum FieldText {
         return position
     }
 
-    /// Whether text is a token, as a method is.
     package static func isToken(_ text: UnsafeRawBufferPointer) -> Bool {
         !text.isEmpty && text.allSatisfy { ByteClass.isToken($0) }
     }

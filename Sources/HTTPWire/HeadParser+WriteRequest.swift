@@ -10,7 +10,6 @@ package struct RequestRewrite {
     package var peerAddress: UnsafeRawBufferPointer
     /// The host that a trusted proxy names by Forwarded; empty for none.
     package var forwardedHost = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// What is done to one of the request's cookies.
     package var cookie = CookieEdit.none
     /// The name of another cookie that is the node's own, and removed; empty for none.
     package var ownCookie = UnsafeRawBufferPointer(start: nil, count: 0)

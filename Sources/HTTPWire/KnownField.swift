@@ -1,6 +1,5 @@
 /// The field names that the wire code or its callers act upon.
 package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
-    /// Any other name.
     case other
     case host
     case contentLength
@@ -150,7 +149,6 @@ package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
     package var value: ByteRange
     /// The whole line, its CRLF included.
     package var line: ByteRange
-    /// The name's meaning.
     package var known: KnownField
 }
 

@@ -15,7 +15,6 @@ package struct LoopMark {
     /// The text of `place` for a listener of a node.
     package static func place(node: String, listener: String) -> String { "\(node);listener=\(listener);pool=" }
 
-    /// Bytes that it has.
     var length: Int { place.count + pool.count }
 
     @inline(__always)

@@ -9,7 +9,6 @@ package enum Method: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case trace
     case patch
     case connect
-    /// Any other token.
     case other
 
     /// Whether a request may be sent again when its outcome is unknown (RFC 9110, section 9.2.2).

@@ -10,7 +10,6 @@ package enum TargetForm: Sendable, BitwiseCopyable {
 
 /// How the end of a request's body is found (RFC 9112, section 6.3).
 package enum RequestFraming: Equatable, Sendable, BitwiseCopyable {
-    /// No body follows.
     case none
     /// Exactly this many bytes follow; at most 2^62.
     case length(UInt64)

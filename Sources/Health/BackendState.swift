@@ -23,7 +23,6 @@ package struct BackendCondition: Sendable, Equatable {
     package var check: CheckHistory.State?
     /// Whether passive health has ejected it.
     package var isEjected: Bool
-    /// Whether an operator drains it.
     package var isDraining: Bool
     /// Whether it has a host name without an address.
     package var isLost: Bool

@@ -3,7 +3,6 @@
 /// The first result decides at once. From then on only consecutive results count: `unhealthyThreshold` failures in a row
 /// bring it down, `healthyThreshold` successes in a row bring it up again.
 package struct CheckHistory: Sendable, Equatable {
-    /// The states of a backend.
     package enum State: Sendable, Equatable {
         /// No result yet. Can become up or down, with the first one.
         case unchecked
@@ -13,13 +12,9 @@ package struct CheckHistory: Sendable, Equatable {
         case down
     }
 
-    /// What a result changed.
     package enum Transition: Sendable, Equatable {
-        /// The backend is up from now on.
         case becameUp
-        /// The backend is down from now on.
         case becameDown
-        /// The state is what it was.
         case unchanged
     }
 

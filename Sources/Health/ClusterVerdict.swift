@@ -71,7 +71,6 @@ package struct ClusterVerdict: Sendable, Equatable {
     }
 
     package struct Change: Sendable, Equatable {
-        /// The change of the state.
         package var verdict: CheckHistory.Transition
         /// The change of this node's own checks.
         package var checks: Checks
@@ -86,7 +85,6 @@ package struct ClusterVerdict: Sendable, Equatable {
 
     /// What to do about this node's own checks.
     package enum Checks: Sendable, Equatable {
-        /// Go on as before.
         case unchanged
         /// Begin to check, with a ``CheckHistory`` that begins with ``ClusterVerdict/state``.
         case begin

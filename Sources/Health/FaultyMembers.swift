@@ -13,7 +13,6 @@ package struct FaultyMembers: Sendable {
 
     private var counts: [String: Count] = [:]
 
-    /// Begins to count.
     package init() {}
 
     /// Counts the members' opinions on one backend.

@@ -12,7 +12,6 @@ package struct HealthCheckStateMachine: Sendable {
         case exchange
     }
 
-    /// Why a check failed.
     package enum Failure: Sendable, Equatable {
         /// No connection could be opened.
         case connect
@@ -24,7 +23,6 @@ package struct HealthCheckStateMachine: Sendable {
         case invalidAnswer
     }
 
-    /// What the runner has to do.
     package enum Action: Sendable, Equatable {
         case none
         /// Call ``tick()`` after this time.

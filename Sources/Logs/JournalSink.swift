@@ -5,7 +5,6 @@ import Glibc
 ///
 /// The systemd library blocks while the journal accepts nothing; this returns instead and reports that.
 final class JournalSink: LogSink {
-    /// The path of the journal's socket.
     static let standardPath = "/run/systemd/journal/socket"
 
     /// nil for a path that is too long for a socket.

@@ -5,7 +5,6 @@ package final class LogCounts: Sendable {
     package struct Losses: Sendable, Equatable {
         /// Pieces of text that were dropped, each one line or more.
         package var pieces: UInt64 = 0
-        /// Their bytes.
         package var bytes: UInt64 = 0
         package var failures: UInt64 = 0
 
@@ -18,7 +17,6 @@ package final class LogCounts: Sendable {
 
     private let losses = Mutex(Losses())
 
-    /// Nothing lost yet.
     package init() {}
 
     /// What was lost so far.

@@ -1,6 +1,5 @@
 /// A destination for log lines, which all threads can use: writing never blocks.
 package final class LogOutput: Sendable {
-    /// The kinds of destinations.
     package enum Place: Sendable, Equatable {
         /// A file to append to; created with mode 0640 if it does not exist.
         case file(String)

@@ -72,7 +72,6 @@ final class LogQueue: Sendable {
     /// Why a renamed file is still in use although a new one was requested; nil when it is not.
     var reopenTrouble: String? { self.state.withLock { $0.reopenTrouble } }
 
-    /// Whether the destination was opened.
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
 
     /// Requests that the file is opened again.
@@ -185,7 +184,6 @@ final class LogQueue: Sendable {
 struct WaitingText {
     private var pieces: [[UInt8]] = []
     private var first = 0
-    /// Bytes of all pieces.
     private(set) var byteCount = 0
 
     mutating func append(_ piece: [UInt8]) {

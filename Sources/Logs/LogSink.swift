@@ -29,7 +29,6 @@ extension LogSink {
     var failureSubject: String { "cannot write" }
 }
 
-/// The result of a write.
 enum SinkResult: Equatable {
     /// This many bytes were written.
     case wrote(Int)
@@ -45,7 +44,6 @@ enum SinkResult: Equatable {
 
 /// How to continue a line of which only the beginning was written before a failure.
 enum LineContinuation: Equatable {
-    /// Write the rest of the line.
     case rest
     /// Write the whole line again.
     case again

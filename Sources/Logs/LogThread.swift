@@ -8,7 +8,6 @@ import Synchronization
 /// The thread never waits for a reader: text that one destination has no room for stays queued, while the others are served. Only
 /// a disk can block this thread itself.
 final class LogThread: Sendable {
-    /// The process's log thread.
     static let shared = LogThread()
 
     /// A writer that is being passed to the thread, and is used only there from then on.

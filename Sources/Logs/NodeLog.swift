@@ -8,7 +8,6 @@ import Synchronization
 /// Messages go to the journal with fields if standard error is connected to the journal, otherwise to standard error; and also to
 /// a syslog server if one is configured.
 package final class NodeLog: Sendable {
-    /// The process's log.
     package static let shared = NodeLog()
 
     /// The most queued bytes: enough for hours of a node with many messages.

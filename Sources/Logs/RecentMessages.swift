@@ -8,7 +8,6 @@ package final class RecentMessages: Sendable {
     package struct Message: Sendable, Equatable {
         /// When it was logged, in seconds since 1970.
         package var time: Int64
-        /// How severe it is.
         package var level: Logger.Level
         /// The message and its fields, as on a terminal but without the time.
         package var text: String

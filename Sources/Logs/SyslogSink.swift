@@ -14,7 +14,6 @@ final class SyslogSink: LogSink {
     private var place = 0
     /// The addresses that were tried since one has last worked.
     private var tried = 0
-    /// Whether the connection is not there yet.
     private var isConnecting = false
     /// The unsent rest of a message over TCP, and the length of its line.
     private var rest: (message: ArraySlice<UInt8>, line: Int)?

@@ -28,7 +28,6 @@ extension Node {
         }
     }
 
-    /// A node without containers.
     @Sendable package static func noContainers(of docker: DockerSource) -> AsyncStream<ContainerWatch.State> {
         AsyncStream { $0.finish() }
     }

@@ -15,7 +15,6 @@ final class ListClient: Sendable {
     /// Clients by how they know servers of https, the last one used at the end.
     private let clients = NIOLockedValueBox<[(tls: Pool.TLS, client: HTTPClient)]>([])
 
-    /// Fetches nothing yet.
     init(on eventLoop: any EventLoop, logger: Logger) {
         self.eventLoop = eventLoop
         self.logger = logger

@@ -160,7 +160,6 @@ extension Configuration.Cluster.Security {
 }
 
 extension CertificateKeeper {
-    /// The cluster's view changed.
     fileprivate func apply(_ view: ClusterView) {
         guard self.isShared else { return }
         let others = view.living.filter { member in

@@ -260,7 +260,6 @@ package final class Node: Sendable {
     /// The listeners' names and bound addresses, once they are open.
     package var listeners: [(name: String, address: Endpoint)] { self.proxy.listeners }
 
-    /// Whether the node is ready now.
     package var isReady: Bool { self.readiness.report.ready }
 
     /// Waits until the node accepts connections, or its deadlines for that have passed.
@@ -268,7 +267,6 @@ package final class Node: Sendable {
         try await self.readiness.untilStarted()
     }
 
-    /// Waits until the node is ready.
     package func untilReady() async throws {
         try await self.readiness.untilReady()
     }

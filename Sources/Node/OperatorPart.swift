@@ -58,7 +58,6 @@ struct OperatorPart {
         }
     }
 
-    /// What is wrong with a file of tokens.
     static func problems(ofTokens path: String) -> [FileProblem] {
         do throws(TokenFile.Fault) {
             _ = try TokenFile.read(at: path)

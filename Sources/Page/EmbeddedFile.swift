@@ -4,7 +4,6 @@
 package struct EmbeddedFile: Sendable {
     /// The file's name; that of the page itself is empty.
     package var name: String
-    /// Its bytes.
     package var bytes: [UInt8]
 
     package static var all: [EmbeddedFile] {

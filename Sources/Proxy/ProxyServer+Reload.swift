@@ -126,7 +126,6 @@ extension ProxyServer {
     /// As long as a start waits at most.
     private static let firstResultsPatience = Duration.seconds(10)
 
-    /// What becomes of the listeners.
     private struct ListenerPlan: Sendable {
         /// Listeners that stay open, under their new names.
         var kept: [OpenListener] = []
@@ -225,7 +224,6 @@ extension ProxyServer {
 /// A reload that changes nothing about a pool but its list of backends.
 private struct ListChange: Sendable {
     let supervisor: PoolSupervisor
-    /// The new list.
     let backends: [Pool.Backend]
     /// The old list with the new backends, which are checked meanwhile and get no work yet.
     let between: [Pool.Backend]

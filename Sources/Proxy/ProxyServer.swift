@@ -202,7 +202,6 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Begins the health checks.
     package func start() async {
         let supervisors = self.state.withLockedValue { $0.supervisors }
         // The control loop runs until the node has ended.

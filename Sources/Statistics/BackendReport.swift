@@ -47,7 +47,6 @@ package struct BackendReport: Sendable, Equatable {
 
     package init() {}
 
-    /// Whether a backend is used.
     package enum State: String, Sendable, Codable, CaseIterable {
         case up
         /// Its health check failed, live traffic ejected it, or its host name has no address.
@@ -125,7 +124,6 @@ package struct BackendReport: Sendable, Equatable {
 
 // Facts in the form in which members exchange them and `/v1/cluster` shows them.
 extension BackendReport {
-    /// Why it is down.
     package var reason: String? {
         get { down?.reason }
         set { down = newValue.map { Down(reason: $0, seconds: down?.seconds ?? 0) } }

@@ -6,10 +6,8 @@ package struct TrafficCourse: Sendable, Equatable {
         /// The traffic per minute.
         package var tally: Tally
 
-        /// A step without traffic.
         package init() { self.init(step: 0, tally: Tally()) }
 
-        /// The traffic of a step.
         package init(step: UInt64, tally: Tally) {
             self.step = step
             self.tally = tally
@@ -23,7 +21,6 @@ package struct TrafficCourse: Sendable, Equatable {
     /// Its steps, the oldest first.
     package var points: [Point] = []
 
-    /// A course without points.
     package init(_ subject: TallySubject) {
         pool = subject.kind == .node ? nil : subject.name
         backend = subject.part.isEmpty ? nil : subject.part
@@ -72,15 +69,12 @@ package struct Courses: Sendable, Equatable {
 }
 
 extension Courses: Packable {
-    /// Writes or reads them.
     package mutating func pack(_ packer: inout Packer) { packer.list(&list) }
 }
 
 extension TrafficCourse: Packable {
-    /// An empty one.
     package init() { self.init(.node) }
 
-    /// Writes or reads it.
     package mutating func pack(_ packer: inout Packer) {
         packer.text(&pool)
         packer.text(&backend)
@@ -89,7 +83,6 @@ extension TrafficCourse: Packable {
 }
 
 extension TrafficCourse.Point: Packable {
-    /// Writes or reads it.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&step)
         tally.pack(&packer)

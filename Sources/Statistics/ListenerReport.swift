@@ -1,4 +1,3 @@
-/// A listener and its routes.
 package struct ListenerReport: Sendable, Equatable, Codable {
     package var name = ""
     /// Where it listens, as bound.

@@ -36,7 +36,6 @@ package struct MemberQuestion: Packable, Sendable, Equatable {
     /// What is wanted; nil for what this release does not know.
     package var content: Content? { Content(rawValue: code) }
 
-    /// Writes or reads it.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&code)
         packer.text(&pool)

@@ -87,7 +87,6 @@ package struct LoggedMessage: Sendable, Equatable, Codable {
     package var time: Int64 = 0
     /// `notice`, `warning`, `error` or `critical`.
     package var level = ""
-    /// The message with its fields.
     package var text = ""
 
     package init() {}

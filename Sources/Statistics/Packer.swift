@@ -28,7 +28,6 @@ package struct Packer {
         end = bytes.count
     }
 
-    /// A value as bytes.
     package static func bytes(_ value: some Packable) -> [UInt8] {
         var (value, packer) = (value, Packer([], isReading: false))
         value.pack(&packer)

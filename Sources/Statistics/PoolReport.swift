@@ -1,4 +1,3 @@
-/// A pool and its backends.
 package struct PoolReport: Sendable, Equatable {
     /// The name for all backends together that have left a pool, where counts are listed by backend.
     package static let formerBackends = "(former)"
@@ -96,7 +95,6 @@ package struct Histogram: Sendable, Equatable {
     package var bounds: [Double] = []
     /// Values in each bucket alone (not cumulative): one more than there are bounds, the last above every bound.
     package var counts = [0]
-    /// The sum of all values.
     package var sum = 0.0
 
     package init() {}

@@ -2,7 +2,6 @@
 package struct Reading: Sendable {
     /// The monotonic time.
     package var time: Duration
-    /// The subjects of the counts.
     package var subjects: SubjectList
     /// Its counts since the start, in the same order.
     package var counts: [Tally]
@@ -37,7 +36,6 @@ package struct Readings: Sendable {
 
     package init() {}
 
-    /// The last one.
     package var last: Reading? { readings.last }
 
     package mutating func add(_ reading: Reading) {

@@ -3,11 +3,9 @@ package struct TallySubject: Hashable, Sendable {
     package enum Kind: Sendable {
         case node
         case pool
-        /// A backend of a pool.
         case backend
         /// A listener: its connections, and what it refused.
         case listener
-        /// A route of a listener.
         case route
     }
 

@@ -6,7 +6,6 @@ import Glibc
 /// It belongs to the socket unit. It must never be shut down, and its file never removed, because other processes accept from it
 /// too.
 package struct InheritedSocket: Sendable, Equatable {
-    /// The type of a socket.
     package enum Kind: Sendable, Equatable {
         /// A stream socket that listens.
         case stream
@@ -30,7 +29,6 @@ package struct InheritedSocket: Sendable, Equatable {
 package enum InheritedSockets {
     /// Why what was passed cannot be used.
     package struct Failure: Error, CustomStringConvertible, Equatable {
-        /// An explanation for operators.
         package var description: String
     }
 
@@ -56,7 +54,6 @@ package enum InheritedSockets {
         return sockets
     }
 
-    /// Checks what a descriptor is.
     static func verify(name: String, descriptor: CInt) throws(Failure) -> InheritedSocket {
         let isKnownFamily = [AF_INET, AF_INET6, AF_UNIX].contains { sd_is_socket(descriptor, $0, 0, -1) > 0 }
         guard isKnownFamily else {

@@ -5,7 +5,6 @@ package enum Screen {
     /// How the terminal was; nil where standard input is none.
     nonisolated(unsafe) private static var former: termios?
 
-    /// Takes the terminal.
     package static func enter() {
         Console.write("\u{1B}[?1049h\u{1B}[?25l")
         var mode = termios()
@@ -15,7 +14,6 @@ package enum Screen {
         tcsetattr(STDIN_FILENO, TCSANOW, &mode)
     }
 
-    /// Gives the terminal back.
     package static func leave() {
         if var former { tcsetattr(STDIN_FILENO, TCSANOW, &former) }
         former = nil

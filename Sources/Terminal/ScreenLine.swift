@@ -2,7 +2,6 @@ import Base
 
 /// A line on a terminal and how it stands out.
 package struct ScreenLine: Equatable {
-    /// How it stands out.
     package enum Style: String {
         case plain = ""
         case heading = "\u{1B}[1m"
@@ -12,7 +11,6 @@ package struct ScreenLine: Equatable {
 
     /// What it says, without anything that would control the terminal.
     package let text: String
-    /// How it stands out.
     package var style: Style
 
     package init(text: String, style: Style = .plain) {

@@ -40,10 +40,8 @@ package struct SpanQueue: Sendable {
     private var failures = 0
     private var nextTry = 0.0
 
-    /// An empty queue.
     package init(limit: Int) { self.limit = limit }
 
-    /// Whether nothing waits.
     package var isEmpty: Bool { self.batches.isEmpty }
 
     /// Adds spans.

@@ -3,7 +3,6 @@
 /// Its data is kept in the encoded form that a collector gets. A span that is not sampled only has ids, and takes no memory of
 /// its own.
 package struct SpanRecord: Sendable {
-    /// The span's place in its trace.
     package let context: TraceContext
     /// Whether the `tracestate` that the client has sent applies to this span.
     package let keepsState: Bool
@@ -62,7 +61,6 @@ package struct SpanRecord: Sendable {
 
     package mutating func add(_ name: StaticString, _ text: StaticString) { self.add(name, text.bytes) }
 
-    /// Adds an attribute with a number.
     package mutating func add(_ name: StaticString, _ number: Int) {
         var value: [UInt8] = []
         value.append(field: 3, number)
@@ -128,7 +126,6 @@ package struct SpanRecord: Sendable {
 package struct SpanBatch: Sendable, Equatable {
     /// Each as a field of the message ScopeSpans.
     package private(set) var bytes: [UInt8] = []
-    /// How many they are.
     package private(set) var count = 0
 
     package init() {}

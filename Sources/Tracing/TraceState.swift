@@ -13,7 +13,6 @@ package struct TraceState {
     /// Whether there is something that goes on with the trace.
     package var isValid: Bool { self.members > 0 && !self.isBroken }
 
-    /// No field so far.
     package init() {}
 
     /// Looks at the value of a further field.

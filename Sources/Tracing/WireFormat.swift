@@ -69,7 +69,6 @@ extension [UInt8] {
 
 /// Reads messages of Protocol Buffers.
 struct WireReader {
-    /// A field's value.
     enum Value: Equatable {
         case number(UInt64)
         case bytes(ArraySlice<UInt8>)

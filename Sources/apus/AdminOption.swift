@@ -27,7 +27,6 @@ struct AdminOption: ParsableArguments {
     /// Where the first instance of a packaged node answers.
     static let packagedSocket = "/run/apus/admin.sock"
 
-    /// The address to ask.
     var endpoint: Endpoint { self.endpoint(instance: nil) }
 
     /// The address to ask; where none was given, that of instance N of a packaged node.

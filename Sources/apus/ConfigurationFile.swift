@@ -7,7 +7,6 @@ import Terminal
 
 /// What names the configuration file on the command line, and the reading of it.
 struct ConfigurationFile: ParsableArguments {
-    /// Where the package has it.
     static let standard = "/etc/apus/apus.yaml"
 
     @Argument(help: "The configuration file (default: \(Self.standard)).", completion: .file(extensions: ["yaml"]))

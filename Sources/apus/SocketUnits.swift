@@ -17,7 +17,6 @@ struct SocketUnits {
 
     private let folders: [String]
 
-    /// The units of some folders.
     init(in folders: [String] = Self.standardFolders) {
         self.folders = folders
     }

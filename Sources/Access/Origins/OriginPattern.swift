@@ -16,7 +16,6 @@ package struct OriginPattern: Sendable, Equatable {
         end = parts.count > 1 ? Array(parts[1]) : nil
     }
 
-    /// Whether the pattern covers an origin.
     package func covers(_ origin: some Collection<UInt8>) -> Bool {
         guard let end else { return origin.elementsEqual(beginning) }
         guard origin.count > beginning.count + end.count, origin.starts(with: beginning),

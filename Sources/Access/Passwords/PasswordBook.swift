@@ -15,7 +15,6 @@ package struct PasswordBook: Sendable, Equatable {
         /// The password is the user's.
         case right
         case wrongPassword
-        /// There is no such user.
         case unknownUser
     }
 
@@ -63,7 +62,6 @@ package struct PasswordBook: Sendable, Equatable {
         return all
     }
 
-    /// How many users there are.
     package var count: Int { hashes.count }
 
     /// The hash of a user; nil for one that is not there.
@@ -93,7 +91,6 @@ package struct Credentials: Sendable, Equatable {
         password = Array(bytes[(colon + 1)...])
     }
 
-    /// Credentials with these values.
     package init(user: String, password: [UInt8]) {
         self.user = user
         self.password = password

@@ -12,11 +12,8 @@ package enum TokenFault: Error, Sendable, Equatable, CaseIterable {
     case unknownKey
     case signature
     case expired
-    /// It is not valid yet.
     case notYetValid
-    /// Its issuer is not accepted.
     case issuer
-    /// Its audience is not accepted.
     case audience
 
     /// In words, for the log.

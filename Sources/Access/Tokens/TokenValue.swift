@@ -2,9 +2,7 @@ import FoundationEssentials
 
 /// A value of JSON in a token or a set of keys.
 package enum TokenValue: Sendable, Equatable, Decodable {
-    /// `null`.
     case none
-    /// `true` or `false`.
     case truth(Bool)
     case number(Double)
     case text(String)

@@ -35,7 +35,6 @@ final class CheckPace: TimedObject, @unchecked Sendable {
     /// Checks that are due and have not begun.
     var waitingCount: Int { self.waiting.count }
 
-    /// A pace for checks on this event loop.
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
         self.timers = TimerWheel(eventLoop: eventLoop)

@@ -6,7 +6,6 @@ import NIOCore
 
 /// What a health check sends to a backend, and what has to come back.
 struct CheckQuestion {
-    /// The answer that is expected.
     enum Answer {
         /// None: an established connection is enough.
         case none
@@ -22,7 +21,6 @@ struct CheckQuestion {
     /// The bytes to send; nil when the backend is to send first, or nothing is exchanged.
     let request: ByteBuffer?
     let answer: Answer
-    /// Whether it is a call of gRPC.
     let isCall: Bool
 
     /// The request of a check for a backend; `body` is what its answer's body must have in it.

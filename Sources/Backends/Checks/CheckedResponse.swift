@@ -5,7 +5,6 @@ import NIOCore
 ///
 /// That is the head, and where something is expected in the body, the body too.
 struct CheckedResponse {
-    /// The result so far.
     enum Outcome: Equatable {
         case incomplete
         /// The answer is as expected, or its status will tell that it is not.
@@ -28,7 +27,6 @@ struct CheckedResponse {
         self.reader = FetchedAnswer(isToHead: isToHead, contentMax: ExpectedBody.sizeMax - 1, keepsFields: false)
     }
 
-    /// Bytes came.
     mutating func read(_ arrived: ByteBuffer) -> Outcome {
         let before = self.reader.content.readableBytes
         let progress = self.reader.read(arrived)

@@ -34,7 +34,6 @@ struct ExpectedBody: Sendable {
         return part.contains(bytes, from: start - bytes.count + 1)
     }
 
-    /// Whether a whole body has it.
     func isIn(_ body: UnsafeRawBufferPointer) -> Bool {
         switch self.content {
         case .bytes(let bytes): body.contains(bytes)

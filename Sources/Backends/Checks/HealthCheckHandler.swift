@@ -43,7 +43,6 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) { self.read(self.unwrapInboundIn(data)) }
 
-    /// Bytes came.
     func read(_ arrived: ByteBuffer) {
         guard self.ended != nil else { return }
         switch self.answer {
@@ -93,7 +92,6 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     func channelInactive(context: ChannelHandlerContext) { self.connectionEnded() }
 
-    /// No more comes.
     func connectionEnded() {
         guard self.ended != nil else { return }
         switch self.answer {

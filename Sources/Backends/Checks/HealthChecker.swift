@@ -46,7 +46,6 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Itself while it may have a deadline: the wheel does not keep its objects alive.
     private var running: HealthChecker?
     private var connection: CheckConnection?
-    /// The connection that is being opened.
     private var opening: CheckConnection?
     /// The number of the check that is under way; nil between two.
     private var awaited: UInt64?

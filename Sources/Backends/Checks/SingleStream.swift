@@ -43,7 +43,6 @@ final class SingleStream: ChannelDuplexHandler, HTTP2StreamUser, @unchecked Send
         self.stream.user = self
     }
 
-    /// Sends the session's output.
     private func flushSession() {
         repeat {
             var bytes = ByteBuffer()

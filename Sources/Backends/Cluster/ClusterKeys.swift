@@ -8,7 +8,6 @@ package enum ClusterKeys {
         PoolKey(rawValue: XXH64.hash(name))
     }
 
-    /// The key of a pool's backend.
     package static func backend(_ name: String, of pool: String) -> BackendKey {
         BackendKey(rawValue: XXH64.hash(pool + "\0" + name))
     }

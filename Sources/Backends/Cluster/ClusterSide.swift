@@ -35,7 +35,6 @@ package final class ClusterSide: @unchecked Sendable {
     /// The pool of each backend.
     private var owners: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
-    /// The keys of the pools, by index.
     private var keys: [PoolKey] = []
     private var living: [ClusterView.Member] = []
     /// Operators' decisions about backends, by the pool's name.
@@ -131,7 +130,6 @@ package final class ClusterSide: @unchecked Sendable {
 
     // MARK: Reports of members
 
-    /// The cluster's view changed.
     package func apply(_ view: ClusterView) {
         let living = view.living
         if living != self.living {
@@ -143,7 +141,6 @@ package final class ClusterSide: @unchecked Sendable {
         self.apply(view.decisions)
     }
 
-    /// Operators' decisions changed.
     package func apply(_ decisions: [Decision]) {
         let before = self.decisions
         self.decisions = Dictionary(grouping: decisions, by: \.subject.pool)
@@ -240,7 +237,6 @@ package final class ClusterSide: @unchecked Sendable {
 
     // MARK: Reports to members
 
-    /// This node's load now.
     package func load(at time: Duration) -> LoadReport {
         var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.acceptedTold)
         self.changeSiblings { table, _ in table.tell(load.accepted, at: time) }
@@ -266,7 +262,6 @@ package final class ClusterSide: @unchecked Sendable {
         return load
     }
 
-    /// This node's opinions now.
     package func opinions(at time: Duration) -> [Opinion] {
         self.supervisors.flatMap { supervisor in
             supervisor.backends.compactMap { backend in

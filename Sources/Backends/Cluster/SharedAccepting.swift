@@ -70,7 +70,6 @@ package final class SharedAccepting: Sendable {
         self.openCount.wrappingAdd(1, ordering: .relaxed)
     }
 
-    /// A connection that was accepted is closed.
     package func connectionClosed() { self.openCount.wrappingSubtract(1, ordering: .relaxed) }
 
     var connections: UInt32 { self.openCount.load(ordering: .relaxed) }

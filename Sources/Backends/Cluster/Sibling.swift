@@ -1,6 +1,5 @@
 /// Another instance of this node's host, as the cluster knows it at a moment.
 package struct Sibling: Sendable, Equatable {
-    /// The member's name.
     package var name: String
     /// Whether it says that it should receive traffic.
     package var isReady: Bool

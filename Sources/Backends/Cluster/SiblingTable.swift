@@ -42,7 +42,6 @@ package struct SiblingTable: Sendable {
 
     // MARK: Reports
 
-    /// The cluster's view changed.
     mutating func apply(_ view: ClusterView, at time: Duration) {
         let mine = view.members.first { $0.identity == view.own }
         var others: [String: Entry] = [:]

@@ -7,7 +7,6 @@ package struct AnswerFault: Error, Hashable, Sendable {
     /// The field that breaks the rule, where the rule holds for all fields.
     var field: String?
 
-    /// A rule, and the field that breaks it.
     package init(_ rule: String, field: String? = nil) {
         self.rule = rule
         self.field = field
@@ -16,7 +15,6 @@ package struct AnswerFault: Error, Hashable, Sendable {
     /// The rule, and the field where there is one.
     package var text: String { self.field.map { "\(self.rule): \($0)" } ?? self.rule }
 
-    /// What is wrong with a head.
     package init(_ error: HeadError) {
         self.init("\(error.reason)")
     }

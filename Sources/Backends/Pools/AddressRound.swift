@@ -8,7 +8,6 @@ package import NIOCore
 package struct AddressRound {
     /// What follows when an address could not be connected to.
     package enum Step {
-        /// The next address is to be tried.
         case next(AddressRound)
         /// None is left, for this reason.
         case over(any Error)
@@ -17,7 +16,6 @@ package struct AddressRound {
     /// The most addresses that one connection tries; the next connection begins with the others.
     package static let most = 4
 
-    /// The address to connect to.
     package let address: SocketAddress
     /// Nanoseconds that connecting to it may take.
     package let timeout: UInt64

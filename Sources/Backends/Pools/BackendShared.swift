@@ -20,7 +20,6 @@ package final class BackendShared: Sendable {
     /// Nanoseconds for which no idle connection is kept to a backend that serves one at a time; then it is tried again.
     private static let keepingPause: UInt64 = 600_000_000_000
 
-    /// As the pool names it.
     package let name: String
     /// Where it listens, as configured.
     package let endpoint: Endpoint

@@ -29,7 +29,6 @@ package final class Places: Sendable {
     /// Whether a place could be taken now.
     package var hasRoom: Bool { self.room > 0 }
 
-    /// Whether there is a limit at all.
     package var isLimited: Bool { self.most != .max }
 
     /// Takes a place; false when there is none.

@@ -29,7 +29,6 @@ package struct PoolSettings: Sendable {
     package let queueTimeout: UInt64
     /// Whether the node is not ready while no backend is usable.
     package let isCritical: Bool
-    /// Whether backends speak HTTP/2.
     package let isHTTP2: Bool
     /// Whether each backend chooses HTTP/2 or HTTP/1.1 in its TLS handshake.
     package let agreesOnProtocol: Bool

@@ -11,7 +11,6 @@ package final class PoolShared: Sendable {
     package let pool: Pool
     /// The configuration as event loops read it.
     package let settings: PoolSettings
-    /// The keys of sticky cookies.
     package let stickyKeys: KeyRing?
     /// The TLS settings of connections to backends; nil without TLS.
     package let tls: BackendTLS?

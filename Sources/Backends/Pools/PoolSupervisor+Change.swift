@@ -8,11 +8,9 @@ package struct LeavingBackend: Sendable {
     package let configured: Pool.Backend
     /// What event loops share of it.
     package let shared: BackendShared
-    /// When it left.
     let since: Duration
     /// When the streams that it still has are ended; nil when they end by themselves.
     let end: Duration?
-    /// Whether they were ended.
     var isEnded = false
 }
 

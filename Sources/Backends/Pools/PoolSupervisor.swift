@@ -167,7 +167,6 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.coordinator = nil
     }
 
-    /// The present snapshot.
     package var snapshot: PoolSnapshot {
         PoolSnapshot(
             roster: self.roster,
@@ -181,7 +180,6 @@ package final class PoolSupervisor: @unchecked Sendable {
         )
     }
 
-    /// Begins the active checks.
     package func start() {
         self.isRunning = true
         self.assignChecks()
@@ -374,7 +372,6 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The monotonic clock's time.
     package static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
-    /// Logs what happened to a backend.
     func log(_ backend: Int, _ message: Logger.Message, _ metadata: Logger.Metadata) {
         var metadata = metadata
         metadata["pool"] = "\(self.shared.settings.name)"

@@ -11,7 +11,6 @@ package struct PoolSurroundings: Sendable {
     package var connectFailures: ConnectFailures
     /// The time that health is measured in: the monotonic clock's.
     var now: @Sendable () -> Duration
-    /// The pace of all health checks.
     let checks = SharedPace()
 
     package init(

@@ -8,7 +8,6 @@ package import Health
 /// Whatever is added here goes on when the pool's list changes and after a reload:
 /// ``init(_:_:former:rules:joinedAt:)`` makes the new record, and names what does not go on.
 package struct SupervisedBackend: Sendable {
-    /// The backend as the pool's list has it.
     package private(set) var configured: Pool.Backend
     /// What event loops share of it.
     package let shared: BackendShared
@@ -24,7 +23,6 @@ package struct SupervisedBackend: Sendable {
     /// When it last passed a check of this node.
     package var passedCheckAt: Duration?
     package var causes = DownCauses()
-    /// What operators decided.
     package var overrides = BackendOverrides()
     var ejection = PassiveEjection()
     /// When it was last logged that it fails and cannot be ejected.
@@ -223,15 +221,12 @@ package struct BackendOverrides: Sendable, Equatable {
     var isDraining: Bool { self.drain?.value.map { $0 > 0 } ?? false }
 }
 
-/// What was counted of a backend's health.
 package struct CheckCounts: Sendable, Equatable {
-    /// Checks that it passed.
     package var successes: UInt64 = 0
     package var failures: UInt64 = 0
     /// Times that live traffic took it out.
     package var ejections: UInt64 = 0
 
-    /// Nothing was counted.
     package init() {}
 
     mutating func add(_ other: CheckCounts) {

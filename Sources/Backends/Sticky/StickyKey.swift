@@ -7,13 +7,11 @@ import Cryptography
 struct StickyKey: Sendable {
     /// A tag that stands for a backend in cookies: 12 bytes of a keyed hash of its name.
     struct Tag: Hashable, Sendable {
-        /// The bytes.
         let bytes: [UInt8]
 
         static let length = 12
     }
 
-    /// The content of a cookie.
     struct Content: Equatable, Sendable {
         /// The tag of the session's backend.
         var tag: Tag
@@ -29,7 +27,6 @@ struct StickyKey: Sendable {
 
     private let codes: HMACSHA256
 
-    /// The key of a pool's cookies.
     init(secret: SymmetricKey, pool: String, cookie: String) {
         // Each name follows its length, so that no two pairs give the same bytes.
         var names: [UInt8] = []

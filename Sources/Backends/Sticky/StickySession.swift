@@ -23,7 +23,6 @@ package struct StickySession {
         /// Its backend was tried and did not answer.
         case failed
 
-        /// The name in the metric.
         package var name: StaticString {
             switch self {
             case .kept: "kept"

@@ -15,7 +15,6 @@ package final class StickyTable: Sendable {
     private static let newsTime: UInt32 = 60
 
     let kind: Sticky.Kind
-    /// The cookie's name.
     package let name: [UInt8]
     /// Hashes of the backends' names, for the choice of a substitute.
     package let nameHashes: [UInt64]

@@ -33,7 +33,6 @@ struct TierLayout: Sendable, Equatable {
         self.tiers = tiers
     }
 
-    /// Vectors of all tiers together.
     var vectorCount: Int { indices.count / 8 }
 
     /// Numbers by configured index as vectors; 0 where there is no backend.

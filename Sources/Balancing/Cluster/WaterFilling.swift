@@ -124,7 +124,6 @@ package struct WaterFilling: Sendable {
         order = MemberRanks(of: node, among: [], backends: [])
     }
 
-    /// How many backends there are.
     package var count: Int { names.count }
 
     // MARK: Input

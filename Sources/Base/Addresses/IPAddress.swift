@@ -35,7 +35,6 @@ package struct IPAddress: Hashable, Sendable, BitwiseCopyable {
         }
     }
 
-    /// Whether it is an IPv4 address.
     package var isIPv4: Bool { high == 0 && low >> 32 == 0xFFFF }
 
     /// Whether it leads to the host itself: `127.0.0.0/8` or `::1`.

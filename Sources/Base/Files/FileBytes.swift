@@ -5,7 +5,6 @@ package enum FileBytes {
     /// A system call that failed.
     package struct Failure: Error, Equatable {
         package var call: String
-        /// Why.
         package var errno: CInt
 
         /// The call and the system's error message.

@@ -10,7 +10,6 @@ package enum FileFailure: Error, Equatable, Sendable {
     /// It is a pipe that no process writes to.
     case silentPipe
 
-    /// Whether there is no such file.
     package var isMissing: Bool { self == .system(ENOENT) }
 
     /// A description, to follow the file's name and "cannot be read:".

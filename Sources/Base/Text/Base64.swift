@@ -11,7 +11,6 @@ package enum Base64 {
     private static let urlDigits = Array(digits.dropLast(2)) + Array("-_".utf8)
     private static let padding = UInt8(ascii: "=")
 
-    /// The text of bytes.
     package static func encode(_ bytes: [UInt8], as form: Form = .padded) -> [UInt8] {
         let digits = form == .url ? self.urlDigits : self.digits
         var text: [UInt8] = []
@@ -59,7 +58,6 @@ package enum Base64 {
         return self.decode(digits, as: .url)
     }
 
-    /// Whether a byte is a digit of the form for URLs.
     package static func isURLDigit(_ byte: UInt8) -> Bool { self.value(of: byte, as: .url) != nil }
 
     private static func decodeDigits(_ text: UnsafeRawBufferPointer, as form: Form) -> [UInt8]? {

@@ -2,7 +2,6 @@ import Glibc
 
 /// Starts threads for work that may block, which must not be done on event loops or on the threads of Swift's tasks.
 package enum DetachedThread {
-    /// Passes the work to its thread.
     private final class Work: Sendable {
         let perform: @Sendable () -> Void
 

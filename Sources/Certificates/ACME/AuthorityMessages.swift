@@ -15,7 +15,6 @@ struct Directory: Decodable, Sendable, Equatable {
     }
 }
 
-/// An account with its state.
 struct AuthorityAccount: Decodable, Sendable, Equatable {
     /// `valid`, `deactivated` or `revoked`; some authorities leave it out.
     var status: String?

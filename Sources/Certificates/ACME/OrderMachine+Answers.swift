@@ -1,6 +1,5 @@
 import Cryptography
 
-/// Processes the authority's answers.
 extension OrderMachine {
     /// There was no answer to the request, for this reason.
     mutating func unanswered(_ reason: String) -> Step {

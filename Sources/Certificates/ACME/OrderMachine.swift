@@ -109,7 +109,6 @@ struct OrderMachine: Sendable {
         case account
         /// The account gets another email address.
         case contact
-        /// The order is placed.
         case order
         /// The order's state is read; it may be the order of an earlier attempt.
         case look

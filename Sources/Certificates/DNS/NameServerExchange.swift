@@ -15,7 +15,6 @@ enum NameServerExchange {
     /// Seconds that connecting and each step of the answer may take.
     private static let patience = 10
 
-    /// The answer to a message.
     static func ask(_ server: Endpoint, _ message: [UInt8]) throws(Failure) -> [UInt8] {
         guard case .ip(let host, let port) = server, let address = try? SocketAddress(ipAddress: host, port: port)
         else {

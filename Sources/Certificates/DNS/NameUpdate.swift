@@ -5,7 +5,6 @@ import Cryptography
 struct NameUpdate: Sendable {
     /// The key that this node and the server share, for HMAC-SHA256.
     struct Key: Sendable {
-        /// The key's name at the server.
         var name: String
         /// The key; never logged.
         var secret: SymmetricKey
@@ -22,7 +21,6 @@ struct NameUpdate: Sendable {
 
     /// A server's response to an update.
     enum Answer: Sendable, Equatable {
-        /// The record was changed.
         case done
         /// The server does not have this zone; the record may belong to another one of ``NameUpdate/zones``.
         case otherZone
@@ -38,7 +36,6 @@ struct NameUpdate: Sendable {
     /// Seconds that resolvers may cache the record: a wildcard may be proved at the same name right afterwards.
     private static let life = 1
 
-    /// The record's name.
     var name: String
     /// Its text, up to 255 bytes.
     var text: String

@@ -4,7 +4,6 @@ package import NIOCore
 
 /// Reads the whole answer to a request of the node's own: a health check's, or one of ``HTTPClient``.
 package struct FetchedAnswer {
-    /// The state of the answer.
     package enum Progress: Equatable {
         case incomplete
         case complete
@@ -47,7 +46,6 @@ package struct FetchedAnswer {
     /// Whether nothing has come so far.
     var isUntouched: Bool { self.status == nil && self.bytes.readableBytes == 0 }
 
-    /// Bytes came.
     package mutating func read(_ arrived: ByteBuffer) -> Progress {
         self.bytes.writeImmutableBuffer(arrived)
         while self.status == nil {

@@ -63,7 +63,6 @@ package final class HTTPClient: @unchecked Sendable {
         package subscript(name: String) -> String? { self.fields.first { $0.name == name }?.value }
     }
 
-    /// Why there is no answer.
     package struct Failure: Error, Equatable {
         /// In words, one line.
         package var text: String

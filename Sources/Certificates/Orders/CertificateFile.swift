@@ -5,7 +5,6 @@ import Cryptography
 ///
 /// All its functions block.
 struct CertificateFile: Sendable {
-    /// What was found at the start.
     struct Found: Sendable {
         /// The contents of the node's own file, and the records from other nodes' files in the folder.
         var text = RecordText(records: [])
@@ -23,7 +22,6 @@ struct CertificateFile: Sendable {
     private let folder: String
     private let path: String
 
-    /// The file of a node of this name.
     init(in folder: String, nodeName: String) {
         self.folder = folder
         self.path = "\(folder)/\(Self.prefix)\(PercentText.encode(nodeName))\(Self.suffix)"
@@ -93,7 +91,6 @@ struct RecordText: Sendable, Equatable {
 
     /// Why a file cannot be used.
     enum Fault: Error, Equatable {
-        /// The checksum is wrong.
         case damaged
         /// The file is intact, and its format is one that only later releases know.
         case later

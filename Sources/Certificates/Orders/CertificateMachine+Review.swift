@@ -223,7 +223,6 @@ package struct CertificateStatus: Sendable, Equatable {
     package var notAfter: Int?
     /// When the next order is due, which is never in the past.
     package var nextAt: Int?
-    /// The member that is ordering a certificate now.
     package var orderedBy: String?
     /// Attempts that failed since the last certificate.
     package var failures: Int

@@ -26,7 +26,6 @@ struct CertificateMachine: Sendable {
         var challenges: [OrderMachine.Challenge] = [.http]
     }
 
-    /// Something that has happened.
     enum Event: Sendable {
         /// These records were read from disk.
         case kept([SharedRecord])

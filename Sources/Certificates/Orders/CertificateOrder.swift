@@ -196,7 +196,6 @@ package struct CertificateOrder: Sendable {
         return .issued(certificate)
     }
 
-    /// Logs the outcome for operators.
     func log(_ outcome: CertificateMachine.Outcome) {
         let logger = self.keeper.logger
         var metadata: Logger.Metadata = self.job.isAccount ? [:] : ["name": "\(self.job.name)"]

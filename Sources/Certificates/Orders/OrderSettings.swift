@@ -27,7 +27,6 @@ struct OrderSettings: Sendable {
         self.section == section && self.stamps == section.files.map { FileStamp(path: $0) }
     }
 
-    /// The settings of a node with these names.
     func mark(for names: [String]) -> String { Self.mark(self.mark, names) }
 
     private static func mark(_ text: String, _ parts: [String]) -> String {

@@ -120,9 +120,7 @@ struct CertificateJob: Hashable, Sendable, Comparable {
         (one.authority, one.name) < (other.authority, other.name)
     }
 
-    /// Whether the job is to create the account.
     var isAccount: Bool { name.isEmpty }
-    /// The names that the certificate has.
     var names: [String] { Self.names(of: name) }
     /// The names below which DNS records prove them: `example.com` for `*.example.com`, too.
     var places: Set<String> { Set(names.map { $0.hasPrefix("*.") ? String($0.dropFirst(2)) : $0 }) }
@@ -137,7 +135,6 @@ struct CertificateJob: Hashable, Sendable, Comparable {
 struct SharedAccount: Codable, Sendable, Equatable {
     /// The private key in PEM.
     var key: String
-    /// The account's URL.
     var url: String
     /// The email address that the authority has; nil for none, and where a member of an earlier release wrote the record.
     var email: String?
@@ -153,7 +150,6 @@ struct SharedAccount: Codable, Sendable, Equatable {
     static let closed: [String: String] = [:]
 }
 
-/// A certificate with its key.
 struct IssuedCertificate: Codable, Sendable, Equatable {
     /// The name that it was ordered for, or several with spaces in between.
     var name: String
@@ -202,7 +198,6 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
 struct Course: Codable, Sendable, Equatable {
     /// The member that has claimed the job; nil when none has.
     var owner: String?
-    /// The order's URL.
     var order: String?
     /// The key that the certificate will have.
     var key: String?

@@ -12,9 +12,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// How long to wait for the other side's close_notify, where one is expected.
     private static let shutdownTimeout = TimeAmount.seconds(1)
 
-    /// The configuration that it was made by.
     package let configured: Pool.TLS
-    /// What is known of its files.
     package let watch: NIOLockedValueBox<FileWatch>
     private let present: NIOLockedValueBox<Snapshot>
     private let failures: FailureLog?

@@ -3,7 +3,6 @@ import NIOSSL
 
 /// Why TLS with a backend failed, as far as an operator can act on it.
 package struct BackendTLSError {
-    /// What went wrong.
     package enum Kind: Equatable {
         /// The backend's certificate is for other names.
         case name
@@ -15,7 +14,6 @@ package struct BackendTLSError {
         case version
     }
 
-    /// What went wrong.
     package let kind: Kind
     /// For the log, one line.
     package let text: String

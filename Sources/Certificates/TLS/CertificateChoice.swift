@@ -70,7 +70,6 @@ package struct ShownCertificate {
     private var lastHost: [UInt8] = []
     private var isLastElsewhere = false
 
-    /// The certificate at an index of a choice.
     package init(_ choice: CertificateChoice, place: Int) {
         self.choice = choice
         self.place = place

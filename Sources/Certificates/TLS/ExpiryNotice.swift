@@ -14,7 +14,6 @@ enum ExpiryNotice {
         return "\(name) expires on \(CalendarDay.text(end)); renew it"
     }
 
-    /// Notices for the certificates of a file.
     static func texts(_ path: String, _ certificates: [NIOSSLCertificate], at now: Int) -> [String] {
         certificates.indices.compactMap { index in
             let (begin, end) = (Int(certificates[index].notValidBefore), Int(certificates[index].notValidAfter))

@@ -2,7 +2,6 @@ import NIOSSL
 
 /// Why a client's TLS handshake failed.
 package enum HandshakeFailure: UInt8, CaseIterable, Sendable {
-    /// A request without TLS.
     case plainHTTP
     /// None of the client's versions of TLS is supported here.
     case version
@@ -12,7 +11,6 @@ package enum HandshakeFailure: UInt8, CaseIterable, Sendable {
     case clientCertificate
     /// The client refused, the certificate most likely.
     case alert
-    /// The client went away.
     case closed
     case timeout
     /// Too many were under way, and this was the oldest.

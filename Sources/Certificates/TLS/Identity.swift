@@ -103,7 +103,6 @@ extension NIOSSLCertificate {
             .map { String(decoding: $0.contents, as: UTF8.self).lowercased() }
     }
 
-    /// IP addresses that it is for.
     var addresses: [String] {
         self._subjectAlternativeNames().filter { $0.nameType == .ipAddress }
             .compactMap { ScopedAddress(bytes: Array($0.contents))?.text }

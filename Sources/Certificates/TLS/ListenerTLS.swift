@@ -6,9 +6,7 @@ package import NIOSSL
 
 /// The TLS settings of a listener: what new connections use, replaced whole when files change.
 package final class ListenerTLS: Sendable, ExpiringFiles {
-    /// The configuration that it was made by.
     package let configured: Listener.TLS
-    /// What is known of its files.
     package let watch: NIOLockedValueBox<FileWatch>
     private let present: NIOLockedValueBox<Snapshot>
     /// The ordered certificates, and the proofs that authorities look for.
@@ -23,7 +21,6 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let anchors: TrustAnchors?
         /// Which certificates these have revoked; nil where that is not asked.
         var revocations: RevocationLists?
-        /// What new connections use.
         package let context: NIOSSLContext
         /// The names of all certificates where clients that ask for others are refused; else nil.
         let known: ServerNames?
@@ -40,7 +37,6 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             return name.map { known.index(for: $0) == nil } ?? !known.hasAddress
         }
 
-        /// The handler of a connection by one of the contexts.
         package func handler(_ context: NIOSSLContext) -> NIOSSLServerHandler {
             guard let anchors = self.anchors else { return NIOSSLServerHandler(context: context) }
             return NIOSSLServerHandler(context: context) { chain, promise in

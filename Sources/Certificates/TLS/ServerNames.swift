@@ -24,7 +24,6 @@ struct ServerNames: Sendable, Equatable {
         }
     }
 
-    /// Whether a certificate is for an address.
     var hasAddress: Bool { self.unnamed != nil }
 
     /// The index of the certificate for a client that asks for this name, or for none.

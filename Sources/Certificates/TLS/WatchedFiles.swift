@@ -24,7 +24,6 @@ package struct FileWatch: Sendable {
     /// Whether what is in use is older than the files.
     fileprivate var isStale = false
 
-    /// How files look now.
     package init(_ files: [String]) {
         self.stamps = Dictionary(files.map { ($0, FileStamp(path: $0)) }, uniquingKeysWith: { first, _ in first })
     }

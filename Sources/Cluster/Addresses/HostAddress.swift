@@ -2,7 +2,6 @@ import Glibc
 import Gossip
 import NIOCore
 
-/// An address of this host's interfaces.
 struct HostAddress: Equatable {
     var interface: String
     /// 4 or 16 bytes in network order.

@@ -80,7 +80,6 @@ struct OwnAddresses: Sendable {
             ?? HostAddress.sibling(of: self.advertised, among: HostAddress.all())
     }
 
-    /// Addresses that were chosen.
     init(bound: SocketAddress, advertised: PeerAddress, second: PeerAddress? = nil, grounds: Grounds) {
         self.bound = bound
         self.advertised = advertised
@@ -139,14 +138,12 @@ struct OwnAddresses: Sendable {
         return self.bound.protocol == .inet6 ? address.mappedSocketAddress : address.socketAddress
     }
 
-    /// Whether an address is this node's own, given the addresses of its host.
     func isOwn(_ address: PeerAddress, hostAddresses: Set<[UInt8]>) -> Bool {
         if self.all.contains(address) || address == PeerAddress(self.bound) { return true }
         guard self.isWildcard, self.bound.port == Int(address.port) else { return false }
         return address.isLoopback || hostAddresses.contains(address.bytes)
     }
 
-    /// The addresses of this host's interfaces.
     static func hostAddresses() -> Set<[UInt8]> { Set(HostAddress.all().map(\.bytes)) }
 
     private static func withPort(_ address: SocketAddress, _ port: UInt16) -> PeerAddress? {

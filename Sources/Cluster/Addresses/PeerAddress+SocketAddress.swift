@@ -18,7 +18,6 @@ extension PeerAddress {
         }
     }
 
-    /// Whether it is an IPv4 address.
     var isIPv4: Bool { self.bytes.count == 4 }
 
     /// Whether it is the unspecified address, which no node can have.

@@ -8,7 +8,6 @@ struct SeedBook: Sendable {
     struct Findings: Sendable {
         /// For each seed its addresses, or why there are none.
         var addresses: [Result<[PeerAddress], HostLookup.Failure>]
-        /// The addresses of this host's interfaces.
         var hostAddresses: Set<[UInt8]>
     }
 
@@ -103,7 +102,6 @@ struct SeedBook: Sendable {
         return missing
     }
 
-    /// Whether a seed's address is one of this host.
     func isHere(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.ownSeeds.contains(seed.bytes) }
 
     /// The seeds' addresses to ask: without this node's own, and those that its socket cannot send to.

@@ -4,7 +4,6 @@ import Gossip
 
 /// The file in which a node saves its decisions of one kind, beside those of other nodes; all functions block.
 struct DecisionFile: Sendable {
-    /// What was found at the start.
     struct Found: Equatable, Sendable {
         /// The state of the node's own file.
         enum Own: Equatable, Sendable {

@@ -8,7 +8,6 @@ final class FolderUse: Sendable {
     private let path: String
     private let descriptor = Mutex<CInt?>(nil)
 
-    /// Does not use the folder yet.
     init(_ path: String) {
         self.path = path
     }

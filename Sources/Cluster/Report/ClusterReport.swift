@@ -4,12 +4,10 @@ package import Gossip
 package struct ClusterReport: Sendable {
     package struct Member: Sendable {
         package var identity: MemberIdentity
-        /// Whether it lives.
         package var state: MemberState
         /// The address that it advertises for gossip: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
         package var address: String
         package var facts: NodeFacts
-        /// Whether only TCP reaches it.
         package var isTCPOnly: Bool
         /// Its protocol number (``GossipProtocol``); nil until it has stated one itself.
         package var protocolNumber: UInt8?

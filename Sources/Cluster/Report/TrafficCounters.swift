@@ -29,7 +29,6 @@ struct TrafficCounters {
     enum Outcome: Hashable {
         /// It was received and accepted.
         case taken
-        /// It was received and dropped.
         case dropped(PacketFault)
         /// An incoming connection was refused because there were too many.
         case refused

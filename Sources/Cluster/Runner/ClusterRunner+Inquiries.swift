@@ -3,7 +3,6 @@ import NIOCore
 
 /// The reply of a member's program to a question of another member's program.
 package struct InquiryReply: Sendable, Equatable {
-    /// The outcome of the question.
     package enum Outcome: Sendable, Equatable {
         /// An answer, whose bytes only the programs interpret.
         case answered([UInt8])
@@ -13,9 +12,7 @@ package struct InquiryReply: Sendable, Equatable {
         case older
     }
 
-    /// The member's name.
     package var member: String
-    /// The outcome of the question.
     package var outcome: Outcome
 }
 

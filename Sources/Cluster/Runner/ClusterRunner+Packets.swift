@@ -3,7 +3,6 @@ import Gossip
 import Logging
 import NIOCore
 
-/// Receives and sends datagrams.
 extension ClusterRunner {
     /// The least time between two answers to packets with outdated epochs: these may be replayed, to cause answers.
     private static let formerLifePause = Duration.milliseconds(50)
@@ -46,7 +45,6 @@ extension ClusterRunner {
     /// Bytes of a payload that fit into a packet of this node.
     private var payloadMax: Int { PacketSealer.payloadMax(name: self.own.name) }
 
-    /// Seals a payload and sends it.
     func send(_ payload: [UInt8], to address: PeerAddress) {
         // The unspecified address is a placeholder for seeds that are not known yet (``SeedBook``).
         guard !address.isUnspecified else { return }

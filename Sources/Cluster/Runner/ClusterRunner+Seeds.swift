@@ -34,7 +34,6 @@ extension ClusterRunner {
         }
     }
 
-    /// A seed as the configuration has it.
     private static func name(of seed: ClusterSettings.Seed) -> String {
         seed.host.contains(":") ? "[\(seed.host)]:\(seed.port)" : "\(seed.host):\(seed.port)"
     }

@@ -2,7 +2,6 @@ import Gossip
 import Logging
 import NIOCore
 
-/// Periodic work.
 extension ClusterRunner {
     /// The time between two runs of the housekeeping.
     private static let housekeepingInterval = TimeAmount.seconds(1)

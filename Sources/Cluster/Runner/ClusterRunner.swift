@@ -45,7 +45,6 @@ final class ClusterRunner: @unchecked Sendable {
     /// The client for questions to members' programs, which do not pass through the gossip machine.
     lazy var inquirer = self.makeInquirer()
 
-    /// The last view.
     var view: ClusterView?
     /// What each member of the last view has sent to this node, by name.
     var heard: [String: MemberWord] = [:]
@@ -255,7 +254,6 @@ final class ClusterRunner: @unchecked Sendable {
         self.setAlarm()
     }
 
-    /// Cancels the timer.
     func stopAlarm() {
         self.wakeAt = nil
         self.alarm?.task.cancel()

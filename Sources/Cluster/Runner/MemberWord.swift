@@ -8,7 +8,6 @@ struct MemberWord {
     let identity: MemberIdentity
     /// When a message last came from it; nil before the first.
     var heardAt: Duration?
-    /// Its latest load numbers.
     private(set) var load = LoadReport()
     private var rates: [PoolKey: UInt32] = [:]
 

@@ -2,7 +2,6 @@ import NIOCore
 
 /// Assembles a frame from the bytes of a connection: four bytes of length in network order, then the sealed bytes.
 struct FrameBuffer {
-    /// How much of the frame has come.
     enum Progress: Equatable {
         /// Not all of it.
         case incomplete
@@ -31,10 +30,8 @@ struct FrameBuffer {
         self.beginningSize = beginningSize
     }
 
-    /// Bytes that are held.
     var count: Int { self.bytes.readableBytes }
 
-    /// Takes in bytes.
     mutating func append(_ more: ByteBuffer) {
         var more = more
         self.bytes.writeBuffer(&more)

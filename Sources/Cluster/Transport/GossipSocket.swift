@@ -117,7 +117,6 @@ final class GossipSocket: @unchecked Sendable {
         self.channel?.close(promise: nil)
     }
 
-    /// The address that a socket is bound to.
     static func localAddress(of descriptor: CInt) -> SocketAddress? {
         var storage = sockaddr_storage()
         var length = socklen_t(MemoryLayout<sockaddr_storage>.size)

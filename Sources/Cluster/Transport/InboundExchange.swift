@@ -6,7 +6,6 @@ final class InboundExchange: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// The states of the connection.
     private enum State {
         /// The request is being read. Can become answered or over.
         case reading(FrameBuffer)
@@ -29,7 +28,6 @@ final class InboundExchange: ChannelInboundHandler {
         self.state = .reading(FrameBuffer(sizeMax: server.frameMax, beginningSize: SealHeader.sizeMax))
     }
 
-    /// Whether the request was answered.
     var isAnswered: Bool {
         if case .answered = self.state { true } else { false }
     }

@@ -6,7 +6,6 @@ final class OutboundExchange: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// How an exchange can end.
     enum End {
         case answered([UInt8])
         /// The beginning of the answer showed that it must be dropped; this many bytes had come.

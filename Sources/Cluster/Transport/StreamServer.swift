@@ -16,7 +16,6 @@ final class StreamServer: @unchecked Sendable {
     /// The listen backlog: connections that the kernel may hold until they are accepted.
     private static let backlog: CInt = 128
 
-    /// Callbacks of the server's owner.
     struct Owner {
         /// Returns the reason if the beginning of a request shows that it will be dropped.
         var foresee: ([UInt8]) -> PacketFault?
@@ -46,7 +45,6 @@ final class StreamServer: @unchecked Sendable {
         self.eventLoop = eventLoop
     }
 
-    /// Opens, binds and listens.
     func listen(on address: SocketAddress) -> EventLoopFuture<Void> {
         var bootstrap = ServerBootstrap(group: self.eventLoop)
             .serverChannelOption(.backlog, value: Self.backlog)

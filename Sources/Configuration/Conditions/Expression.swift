@@ -25,7 +25,6 @@ package indirect enum Expression: Hashable {
         }
     }
 
-    /// The condition that one of the patterns matches the subject.
     package static func condition(_ subject: Condition.Subject, _ patterns: [Pattern]) -> Self {
         .condition(Condition(subject: subject, patterns: patterns))
     }

@@ -7,7 +7,6 @@ package struct Match: Equatable {
     package var methods: [String] = []
     /// Conditions on header fields, cookies and parameters.
     package var values: [Value] = []
-    /// The networks of the clients.
     package var client: Client?
     /// The server names that TLS clients ask for; empty for every client.
     package var serverNames: [String] = []
@@ -17,13 +16,11 @@ package struct Match: Equatable {
     /// A match with a condition on the path alone.
     package init(path: Path = .any) { self.path = path }
 
-    /// A condition on the path.
     package enum Path: Equatable {
         case any
         case exact(String)
         /// A beginning that ends where a segment ends.
         case prefix(String)
-        /// An expression for the whole path.
         case expression(String)
     }
 
@@ -33,11 +30,9 @@ package struct Match: Equatable {
         package var key: String
         /// In lower case for header fields.
         package var name: String
-        /// The condition on the value.
         package var test: Test
     }
 
-    /// A condition on a value.
     package enum Test: Equatable {
         case present(Bool)
         case exact(String)

@@ -40,7 +40,6 @@ package struct Settings: Equatable, Sendable {
 
     package init(entries: [Entry] = []) { self.entries = entries }
 
-    /// Whether there are none.
     package var isEmpty: Bool { entries.isEmpty }
 
     /// The value at a path of keys such as `timeouts.response`.
@@ -77,7 +76,6 @@ package struct Settings: Equatable, Sendable {
         }
     }
 
-    /// Appends values to a list.
     package mutating func append(_ values: [Setting], to path: [String]) {
         let all = (self[path]?.elements ?? []) + values
         self[path] = all.count == 1 ? all[0] : .list(all)

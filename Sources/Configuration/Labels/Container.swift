@@ -1,6 +1,5 @@
 /// A container as its engine lists it.
 package struct Container: Sendable, Equatable {
-    /// A network that a container is in.
     package struct Network: Sendable, Equatable {
         package var name: String
         /// The container's address there.

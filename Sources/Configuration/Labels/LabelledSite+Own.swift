@@ -69,7 +69,6 @@ extension LabelledSite {
         setPort(value, of: index, by: label)
     }
 
-    /// Sets the port of a pool's containers.
     mutating func setPort(_ value: String, of pool: Int, by label: String) {
         if let port = Quantity.integer(value), (1...65_535).contains(port) {
             (pools[pool].port, pools[pool].portLabel) = (port, label)

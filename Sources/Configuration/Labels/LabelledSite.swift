@@ -30,7 +30,6 @@ struct LabelledSite {
     }
 }
 
-/// A route of a container.
 struct LabelledRoute {
     /// What labels call it; empty where they need no name.
     var name = ""
@@ -74,7 +73,6 @@ struct LabelledRoute {
     }
 }
 
-/// A pool of a container.
 struct LabelledPool {
     /// What labels call it.
     var name: String
@@ -82,7 +80,6 @@ struct LabelledPool {
     var keys = LabelledKeys()
     /// The containers' port; nil for the one that they list.
     var port: Int?
-    /// The label that says the port.
     var portLabel = ""
     /// The Compose service or the container that serves, where that is another one.
     var owner: String?

@@ -105,7 +105,6 @@ struct TraefikChain {
         if !settings.isEmpty { route.keys.set(["match"], .mapping(settings), by: rule) }
     }
 
-    /// All routes in their order.
     func routes(_ site: inout LabelledSite) -> [LabelledRoute] {
         var routes = routesByPath(&site)
         guard let clients else { return routes }

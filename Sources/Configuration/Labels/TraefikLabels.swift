@@ -9,7 +9,6 @@ struct TraefikLabels {
 
         /// What stands before the first dot of the key.
         var kind: Substring { key.prefix { $0 != "." } }
-        /// What stands behind it.
         var rest: String { String(key.dropFirst(kind.count + 1)) }
         var isTrue: Bool { value.lowercased() == "true" }
         /// The value as a duration, where a number has seconds.

@@ -1,6 +1,5 @@
 /// Reads a rule of Traefik's routers, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
 struct TraefikRule {
-    /// What is wrong with a rule.
     struct Problem: Error {
         var text: String
     }

@@ -59,7 +59,6 @@ struct AddedRoutes {
         }
     }
 
-    /// All routes in their order.
     var routes: [Route] {
         guard !added.isEmpty else { return first + [last].compactMap(\.self) }
         var rest = last

@@ -8,7 +8,6 @@ package struct PartMerger {
         var content: PartContent
     }
 
-    /// By origin.
     private var known: [String: Known] = [:]
     /// What the parts were read for.
     private var listeners: PartContent.OpenListeners = [:]

@@ -1,7 +1,6 @@
 /// An entry of a mapping whose keys are names, such as `pools`.
 struct NamedField {
     var name: String
-    /// Where the key begins.
     var keyLocation: SourceLocation
     var field: Field
 

@@ -2,13 +2,11 @@
 struct WebURL {
     /// The whole, as it is written.
     var text: String
-    /// Whether it is one of https.
     var isSecure: Bool
     /// Scheme, host and, where one is written, port.
     var origin: String
     /// The port that is meant.
     var port: Int
-    /// Host and port.
     var address: Endpoint
     /// Path and query.
     var target: Substring

@@ -4,10 +4,8 @@
 /// pass finds every error.
 struct Field {
     var value: Tree.Value
-    /// Where it begins.
     var location: SourceLocation
     var path: String
-    /// Where errors go.
     var report: FaultReport
 
     /// Reports an error of this value.

@@ -1,6 +1,5 @@
 /// A mapping with known keys.
 struct Section {
-    /// The mapping itself.
     let field: Field
 
     /// Makes a section of a mapping and reports the keys it does not know.

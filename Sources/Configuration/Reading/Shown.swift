@@ -3,7 +3,6 @@ enum Shown {
     /// Characters of a piece of text that are shown.
     private static let limit = 64
 
-    /// Text in double quotes.
     static func text(_ text: String) -> String {
         "\"\(line(text))\""
     }

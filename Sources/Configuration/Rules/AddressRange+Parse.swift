@@ -10,7 +10,6 @@ extension Field {
         list(of: "networks such as 10.0.0.0/8", limit: Self.rangeLimit).compactMap { $0.addressRange() }
     }
 
-    /// A network or an address.
     func addressRange() -> AddressRange? {
         guard let text = text(expecting: Self.expectedRange) else { return nil }
         if text == "unix" { return .unix }

@@ -2,7 +2,6 @@ import Base
 
 /// Why a text is no address; the second half of an error.
 package struct AddressProblem: Error, Equatable {
-    /// What to write instead.
     package var remedy: String
 }
 

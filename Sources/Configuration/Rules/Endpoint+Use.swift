@@ -1,5 +1,4 @@
 extension Endpoint {
-    /// What an address is for.
     enum Use {
         /// To be bound: an IP address with a port, or a Unix socket.
         case listening

@@ -42,12 +42,10 @@ package enum Names {
         }
     }
 
-    /// Visible ASCII without space.
     static func isVisibleASCII(_ text: String) -> Bool {
         text.utf8.allSatisfy { (0x21...0x7E).contains($0) }
     }
 
-    /// Free of control characters.
     static func isPrintable(_ text: String) -> Bool {
         text.unicodeScalars.allSatisfy { $0.value >= 0x20 && !(0x7F...0x9F).contains($0.value) }
     }

@@ -9,7 +9,6 @@ struct AccessKeys: Sendable, Equatable {
     private(set) var crossOrigin: Route.CrossOrigin?
     private var namesRequests = false
 
-    /// No key is set.
     init() {}
 
     /// Reads a section; what it does not set is taken from `outer`.
@@ -50,7 +49,6 @@ struct AccessKeys: Sendable, Equatable {
         }
     }
 
-    /// The route with these settings.
     func applied(to route: Route) -> Route {
         var route = route
         route.crossOrigin = crossOrigin

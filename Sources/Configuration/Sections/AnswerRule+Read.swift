@@ -4,7 +4,6 @@ extension Answers.ResponseRule {
     /// Conditions and changes of one rule.
     private static let fieldLimit = 64
 
-    /// Reads `response_rules`.
     static func read(_ field: Field) -> [Self]? {
         field.list(of: "rules with what they match and change", limit: self.limit).compactMap(readOne)
     }

@@ -5,7 +5,6 @@ struct Circles {
     private let pools: [Pool]
     private let section: Section
 
-    /// `section`: The whole file.
     init(_ section: Section, pools: [Pool]) {
         self.section = section
         self.pools = pools

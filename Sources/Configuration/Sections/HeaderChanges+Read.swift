@@ -1,7 +1,6 @@
 extension Route.HeaderChanges {
     fileprivate static let nameLimit = 64
 
-    /// Reads `request_headers` or `response_headers`.
     static func read(_ field: Field, for direction: HeaderDirection) -> Self? {
         guard let section = Section(field, keys: ["set", "add", "remove"]) else { return nil }
         var changes = Self()

@@ -72,7 +72,6 @@ extension HealthCheck {
         return nil
     }
 
-    /// `200`, or `"200-299"`.
     static func readStatuses(_ field: Field, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>? {
         if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number...number }
         if let text = field.value.scalar {

@@ -29,7 +29,6 @@ struct InstanceClaims {
     }
 
     private let host: SharedHost
-    /// The whole configuration.
     private let root: Field
     private var claims: [Claim] = []
 

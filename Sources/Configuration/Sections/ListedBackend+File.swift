@@ -60,7 +60,6 @@ extension ListedBackend {
         return []
     }
 
-    /// The backend that an element is, or those of a group.
     private static func readElement(_ field: Field) -> [Self] {
         guard case .mapping(let entries) = field.value, entries.contains(where: { $0.key == "targets" }) else {
             return read(field).map { [$0] } ?? []

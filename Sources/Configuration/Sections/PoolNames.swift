@@ -28,7 +28,6 @@ struct PoolNames {
         areKnown = true
     }
 
-    /// The first names.
     private var list: String {
         if names.isEmpty { return "none" }
         let list = names.prefix(Self.shownLimit).map(Shown.line).joined(separator: ", ")

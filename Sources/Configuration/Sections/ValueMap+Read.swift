@@ -77,7 +77,6 @@ extension ValueMap {
         return way(from: self)
     }
 
-    /// All values in the configuration.
     private var values: [String] {
         tables.flatMap { table in
             if case .entries(let entries) = table.source { entries.map(\.value) } else { [String]() }

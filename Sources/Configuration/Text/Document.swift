@@ -4,7 +4,6 @@ package struct Document: Sendable {
     /// The line on which it begins, from 1.
     package var line: Int
 
-    /// What a document can be.
     package indirect enum Value: Sendable {
         /// Text, numbers and words alike.
         case text(String)
@@ -25,7 +24,6 @@ package struct Document: Sendable {
         }
     }
 
-    /// A value and the line on which it begins.
     package init(value: Value, line: Int) { (self.value, self.line) = (value, line) }
 
     /// Reads a file; nil for one that says nothing.
@@ -59,7 +57,6 @@ package struct Document: Sendable {
         return text.replacing("\r\n", with: "\n")
     }
 
-    /// Follows references.
     private struct Reader {
         let report: FaultReport
         /// Values by the names that stand before them, each with the number of values in it.

@@ -1,6 +1,5 @@
 /// What is checked on a file's text before the YAML library sees it.
 enum SourceText {
-    /// Something wrong and where.
     struct Problem: Error {
         var message: String
         var location: SourceLocation

@@ -1,7 +1,6 @@
 /// A value of a configuration file and where it stands; what the YAML library's nodes become.
 package struct Tree: Sendable, Equatable {
     package var value: Value
-    /// Where it begins.
     package var location: SourceLocation
 
     /// What a value can be.
@@ -41,7 +40,6 @@ package struct Tree: Sendable, Equatable {
     /// A key of a mapping and its value.
     package struct Entry: Sendable, Equatable {
         package var key: String
-        /// Where the key begins.
         package var keyLocation: SourceLocation
         package var tree: Tree
     }

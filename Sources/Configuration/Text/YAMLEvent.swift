@@ -1,8 +1,6 @@
 /// One step of reading YAML: what the parser saw, and where it begins.
 struct YAMLEvent {
-    /// What was seen.
     var kind: Kind
-    /// Where it begins.
     var location: SourceLocation
 
     /// What the parser can see, by the names of the YAML specification's serialization (YAML 1.1, 3.1).
@@ -16,9 +14,7 @@ struct YAMLEvent {
         case alias(name: String)
         /// Text; `isPlain` without quotes, and not a block of text.
         case scalar(text: String, isPlain: Bool, properties: Properties)
-        /// A list begins.
         case sequenceStart(Properties)
-        /// A list ends.
         case sequenceEnd
         /// A mapping begins; keys and values follow in turn.
         case mappingStart(Properties)
@@ -49,12 +45,10 @@ struct YAMLError: Error, Equatable {
     struct Context: Equatable {
         /// Such as `while parsing a block mapping`.
         var text: String
-        /// Where it began.
         var location: SourceLocation
     }
     /// A text, and where it begins and ends.
     struct Scalar: Equatable {
-        /// Whether it has no quotes.
         var isPlain: Bool
         var begin: SourceLocation
         var end: SourceLocation

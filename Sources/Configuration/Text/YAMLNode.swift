@@ -1,7 +1,6 @@
 /// A value as it is written in the text, before anything is said about it.
 struct YAMLNode {
     var content: Content
-    /// Where it begins.
     var location: SourceLocation
     /// The name for references (`&name`) that stands before it.
     var anchor: String?
@@ -27,6 +26,5 @@ enum YAMLFailure: Error {
     case syntax(YAMLError)
     /// It is nested so deeply that reading on would cost too much.
     case nesting(SourceLocation)
-    /// A second document begins.
     case secondDocument(SourceLocation)
 }

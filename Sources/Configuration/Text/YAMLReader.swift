@@ -5,9 +5,7 @@ struct YAMLReader {
     /// Values that references may stand for in one file: without a bound, some lines could stand for billions.
     static let referredLimit = 100_000
 
-    /// Gets the errors.
     let report: FaultReport
-    /// Which of the files this is.
     private let source: Int
     private let insertions: Insertions
     /// Values by the names that stand before them (`&name`).

@@ -22,7 +22,6 @@ struct YAMLSyntaxError {
         }
     }
 
-    /// Reports it for one of the files.
     func add(to report: FaultReport, source: Int) {
         var place = location
         place.source = source

@@ -36,7 +36,6 @@ package enum TokenFile {
         return try tokens(in: bytes, of: path)
     }
 
-    /// Reads a file's bytes.
     static func tokens(in bytes: [UInt8], of path: String) throws(Fault) -> [String] {
         var tokens: [String] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {

@@ -23,17 +23,14 @@ package struct AdminClient: Sendable {
         self.authorization = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
     }
 
-    /// `/v1/status`, read.
     package func status() throws(AdminClientError) -> StatusReport {
         try decode(StatusReport.self, from: get("/v1/status"))
     }
 
-    /// `/v1/members`, read.
     package func members() throws(AdminClientError) -> [MemberReport] {
         try decode(MembersDocument.self, from: get("/v1/members")).members
     }
 
-    /// `/v1/pools`, read.
     package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithFaults().pools }
 
     /// The same with what is wrong with what others than the configuration file add.
@@ -90,7 +87,6 @@ package struct AdminClient: Sendable {
         _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
     }
 
-    /// `/v1/certificates`, read.
     package func certificates() throws(AdminClientError) -> [CertificateReport] {
         try decode(CertificatesDocument.self, from: get("/v1/certificates")).certificates
     }
@@ -127,7 +123,6 @@ package struct AdminClient: Sendable {
         return (json, try decode(PathsReport.self, from: json))
     }
 
-    /// What a node answered to a reload.
     package enum ReloadAnswer: Sendable, Equatable {
         /// The file's configuration is in force; the node as it is now.
         case applied(StatusReport)

@@ -42,7 +42,6 @@ struct BlockingSocket: ~Copyable {
 
     deinit { close(descriptor) }
 
-    /// Sends all bytes.
     func send(_ bytes: [UInt8]) throws(Failure) {
         var sent = 0
         while sent < bytes.count {

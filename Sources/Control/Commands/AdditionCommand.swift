@@ -1,6 +1,5 @@
 /// An operator's command about a pool's list of backends, for every node of the cluster.
 package struct AdditionCommand: Sendable, Equatable {
-    /// The pool's name.
     package var pool: String
     /// The backend's address; for one that is removed, its name will do.
     package var backend: String
@@ -39,9 +38,7 @@ package enum AdditionOutcome: Sendable, Equatable {
 
 /// The answer to a command about a pool's list of backends.
 package struct CommandedAddition: Codable, Sendable, Equatable {
-    /// The pool's name.
     package var pool: String
-    /// The backend's address.
     package var address: String
     /// What operators have decided about it now; nil when the pool's configuration holds.
     package var addition: AdditionReport?
@@ -50,7 +47,6 @@ package struct CommandedAddition: Codable, Sendable, Equatable {
     /// Members that run a release which does not know such commands, and go on as before.
     package var earlierReleases: [String]
 
-    /// Gathers the answer.
     package init(
         pool: String,
         address: String,

@@ -1,8 +1,6 @@
 /// An operator's command about one backend, for every node of the cluster.
 package struct BackendCommand: Sendable, Equatable {
-    /// The pool's name.
     package var pool: String
-    /// The backend's name.
     package var backend: String
     package var change: Change
     /// After how long it ends by itself; nil for never, and for what takes an earlier command back.
@@ -32,7 +30,6 @@ package struct BackendCommand: Sendable, Equatable {
     }
 }
 
-/// What became of a command.
 package enum CommandOutcome: Sendable, Equatable {
     /// The decision is in force on this node, and is on its way to the others.
     case done

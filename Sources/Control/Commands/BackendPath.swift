@@ -6,9 +6,7 @@ struct BackendPath: Equatable {
     private static let prefix = "/v1/pools/"
     private static let middle = "/backends/"
 
-    /// The pool's name.
     var pool: String
-    /// The backend's name.
     var backend: String
 
     /// Names that need not be valid ones.
@@ -31,7 +29,6 @@ struct BackendPath: Equatable {
     /// Whether a path is of this form, whatever names it holds.
     static func matches(_ path: String) -> Bool { parts(of: path) != nil }
 
-    /// The path, percent-encoded.
     var text: String {
         Self.prefix + PathName.encoded(pool) + Self.middle + PathName.encoded(backend)
     }

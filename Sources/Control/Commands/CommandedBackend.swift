@@ -2,7 +2,6 @@ package import Statistics
 
 /// The answer to a command about a backend.
 package struct CommandedBackend: Codable, Sendable, Equatable {
-    /// The pool's name.
     package var pool: String
     /// The backend as it is now; nil where it is gone.
     package var backend: BackendReport?

@@ -6,7 +6,6 @@ enum ListPath {
     /// Whether a path is of this form, whatever name it holds.
     static func matches(_ path: String) -> Bool { part(of: path) != nil }
 
-    /// The path of a pool's list.
     static func text(_ pool: String) -> String { prefix + PathName.encoded(pool) + suffix }
 
     /// The pool's name in a path that matches.

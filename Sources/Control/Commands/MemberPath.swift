@@ -7,7 +7,6 @@ enum MemberPath {
 
     static func text(_ name: String) -> String { prefix + PathName.encoded(name) }
 
-    /// The member's name in a path that matches.
     static func name(in path: String) throws(CommandBody.Problem) -> String {
         guard let name = PathName.decoded(path.dropFirst(prefix.count)) else { throw PathName.problem }
         return name

@@ -2,12 +2,10 @@ import NIOCore
 import NIOHTTP1
 import Page
 
-/// A file of the page, as it is served.
 struct PageFile: Sendable {
     /// Where the browser finds it.
     var path: String
     var type: String
-    /// Its bytes.
     var body: ByteBuffer
 
     static let all = EmbeddedFile.all.map { file in

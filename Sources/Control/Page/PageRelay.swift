@@ -50,7 +50,6 @@ package final class PageRelay: Sendable {
     /// Serves until ``stop()``; throws ``ControlError`` when it cannot listen.
     package func run() async throws { try await server.run() }
 
-    /// Ends ``run()``.
     package func stop() async { await server.stop() }
 }
 

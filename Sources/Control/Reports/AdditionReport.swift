@@ -1,10 +1,7 @@
 /// An operator's decision that a pool has a backend or does not, which has not been taken back.
 package struct AdditionReport: Sendable, Equatable, JSONRecord {
-    /// The pool's name.
     package var pool = ""
-    /// The backend's address.
     package var address = ""
-    /// What was decided.
     package var change = Change.added
     /// The weight of one that was added; nil for one that was removed.
     package var weight: Int?
@@ -13,11 +10,9 @@ package struct AdditionReport: Sendable, Equatable, JSONRecord {
     /// Seconds until it ends by itself; nil for never.
     package var expiresSeconds: Double?
 
-    /// What can be decided.
     package enum Change: String, Sendable, Equatable, Codable {
         /// The pool has the backend.
         case added
-        /// The pool does not have it.
         case removed
     }
 

@@ -16,10 +16,8 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     /// The way in which the name is proved to the authority, as ACME calls it; nil where the node does not say.
     package var proof: String?
 
-    /// A report to be read into.
     package init() {}
 
-    /// Gathers the values.
     package init(
         name: String,
         issuer: String?,

@@ -46,7 +46,6 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     /// A report to be read into.
     package init() {}
 
-    /// Gathers the values.
     package init(
         name: String,
         keyID: String?,

@@ -2,17 +2,13 @@
 package struct DecisionReport: Sendable, Equatable, JSONRecord {
     /// What is decided about a backend.
     package enum Change: String, Sendable, Equatable, Codable {
-        /// Its weight.
         case weight
         /// That it gets no new work.
         case drain
-        /// That the pool has it.
         case added
-        /// That the pool does not have it.
         case removed
     }
 
-    /// The pool's name.
     package var pool = ""
     /// The backend's name, or its address where it was added or removed.
     package var backend = ""

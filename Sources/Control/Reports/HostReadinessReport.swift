@@ -11,7 +11,6 @@ package struct HostReadinessReport: Sendable, Equatable, Codable {
     /// True when the instance that answers or any other is ready.
     package var ready: Bool { own.ready || siblings.values.contains(where: \.ok) }
 
-    /// States how the instances are.
     package init(instance: String, own: ReadinessReport, siblings: [String: ReadinessReport.Check]) {
         self.instance = instance
         self.own = own

@@ -80,7 +80,6 @@ extension JSONWriter: SingleValueEncodingContainer {
     }
 }
 
-/// The members of an object.
 private struct JSONObjectWriter<Key: CodingKey>: KeyedEncodingContainerProtocol {
     let writer: JSONWriter
     let depth: Int
@@ -103,7 +102,6 @@ private struct JSONObjectWriter<Key: CodingKey>: KeyedEncodingContainerProtocol 
     func superEncoder(forKey key: Key) -> any Encoder { writer.begin(key, depth: depth) }
 }
 
-/// The elements of an array.
 private struct JSONArrayWriter: UnkeyedEncodingContainer {
     let writer: JSONWriter
     let depth: Int

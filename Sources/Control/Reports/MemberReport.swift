@@ -1,11 +1,9 @@
 /// One member of the cluster as this node sees it; an element of `/v1/members`.
 package struct MemberReport: Sendable, Equatable, JSONRecord {
     package var name = ""
-    /// Whether it lives.
     package var state = State.alive
     /// Where it takes packets, as it advertises.
     package var address = ""
-    /// The name of its host.
     package var host = ""
     /// Its number among those that share its host; nil when it was started without one.
     package var instance: Int?
@@ -33,7 +31,6 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
     /// Whether it is the node that was asked.
     package var isOwn = false
 
-    /// Whether a member lives.
     package enum State: String, Sendable, Equatable, Codable, CaseIterable {
         case alive
         /// Some member had no answer from it.
@@ -47,7 +44,6 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
     /// A report to be read into.
     package init() {}
 
-    /// Gathers the values.
     package init(
         name: String,
         state: State,

@@ -31,7 +31,6 @@ package struct PathsReport: Sendable, Equatable, Codable {
 
     /// A path from one member to another on which UDP, TCP or both do not get through, or may not.
     package struct Fault: Sendable, Equatable, Codable {
-        /// The member that sends.
         package var from: String
         /// The member that is to be reached.
         package var to: String
@@ -69,7 +68,6 @@ package struct PathsReport: Sendable, Equatable, Codable {
     /// All other paths from members that answered.
     package var faults: [Fault]
 
-    /// Gathers the values.
     package init(members: [Member], passing: Int, faults: [Fault]) {
         self.members = members
         self.passing = passing

@@ -4,12 +4,10 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
     package var checks: [String: Check]
 
     package struct Check: Sendable, Equatable, Codable {
-        /// Whether it holds.
         package var ok: Bool
         /// Why, in words for an operator.
         package var detail: String
 
-        /// States a check's outcome.
         package init(ok: Bool, detail: String) {
             self.ok = ok
             self.detail = detail

@@ -1,6 +1,5 @@
 /// A node as a whole; the body of `/v1/status`.
 package struct StatusReport: Sendable, Equatable, JSONRecord {
-    /// The node's name.
     package var name = ""
     /// The node's number among those that share its host; nil when it was started without one.
     package var instance: Int?
@@ -22,14 +21,11 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []
 
-    /// A listener and where it listens.
     package struct ListenerAddress: Sendable, Equatable, Codable {
-        /// The listener's name in the configuration.
         package var name: String
         /// The bound address (`127.0.0.1:8080`, `[::1]:8080` or `unix:/path`): never port 0.
         package var address: String
 
-        /// States where a listener listens.
         package init(name: String, address: String) {
             self.name = name
             self.address = address

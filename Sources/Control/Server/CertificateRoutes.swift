@@ -11,7 +11,6 @@ enum RenewalPath {
 
     static func text(_ name: String) -> String { prefix + PathName.encoded(name) + suffix }
 
-    /// The name in a path that matches.
     static func name(in path: String) throws(CommandBody.Problem) -> String {
         guard let name = PathName.decoded(path.dropFirst(prefix.count).dropLast(suffix.count)) else {
             throw PathName.problem

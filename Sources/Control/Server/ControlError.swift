@@ -5,12 +5,9 @@ import Glibc
 package struct ControlError: Error, Equatable, CustomStringConvertible {
     /// Which endpoint: `admin`, `health` or `metrics`.
     package var endpoint: String
-    /// Where it was to listen.
     package var address: Endpoint
-    /// What went wrong.
     package var reason: Reason
 
-    /// What went wrong.
     package enum Reason: Sendable, Equatable {
         /// The kernel refused the address, with an `errno`.
         case cannotBind(errno: Int32)

@@ -21,7 +21,6 @@ struct ControlResponse: Sendable {
         self.body = body
     }
 
-    /// Answers with a value as JSON.
     static func json(_ value: some Encodable, status: HTTPResponseStatus = .ok) throws -> ControlResponse {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: try JSONDocument.encode(value)))
     }
@@ -36,7 +35,6 @@ struct ControlResponse: Sendable {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: json))
     }
 
-    /// Answers with a file of the page.
     static func page(_ file: PageFile) -> ControlResponse {
         var response = ControlResponse(.ok, type: file.type, body: file.body)
         response.headers.add(contentsOf: PageFile.protection)

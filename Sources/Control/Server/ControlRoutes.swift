@@ -1,6 +1,5 @@
 import NIOHTTP1
 
-/// The routes of all endpoints.
 enum ControlRoutes {
     /// `/livez`, `/readyz` and its alias `/health`; the latter two for the whole host where its instances share the socket.
     static func health(_ sources: ControlSources, isShared: Bool) -> [RouteTable.Entry] {

@@ -14,7 +14,6 @@ struct RouteTable: Sendable {
         /// Whether it answers a method, where HEAD counts as GET; probes are asked by `OPTIONS` too, as HAProxy does by default.
         func answers(_ method: HTTPMethod) -> Bool { self.method == method || use == .probe && method == .OPTIONS }
 
-        /// The names of all methods that it answers.
         var methodNames: [String] {
             method == .GET ? ["GET", "HEAD"] + (use == .probe ? ["OPTIONS"] : []) : [method.rawValue]
         }

@@ -105,7 +105,6 @@ package enum ReportText {
         return "\(tenths / 10).\(tenths % 10)s"
     }
 
-    /// The cluster in one line.
     package static func text(_ cluster: ClusterStatus) -> String {
         let seal = cluster.insecure ? "insecure" : "key \(cluster.keyID ?? "-")"
         let state =

@@ -50,7 +50,6 @@ final class LibraryCertificate {
     /// Whether it was issued by itself.
     var isRoot: Bool { self.subject == self.issuer }
 
-    /// Whether it is an authority's.
     var isAuthority: Bool { gnutls_x509_crt_get_ca_status(self.certificate, nil) > 0 }
 
     /// Whether its key may sign lists of revoked certificates.

@@ -12,7 +12,6 @@ struct RevocationIssuer: Sendable {
     private var hasPoints = false
     /// Since when its newest list is good, in seconds since 1970.
     let begin: Int
-    /// Whether there is any list of it.
     let hasLists: Bool
     /// Why some of its lists do not tell all that it has revoked.
     private(set) var limits: [RevocationLists.Limit] = []
@@ -48,7 +47,6 @@ struct RevocationIssuer: Sendable {
         }
     }
 
-    /// Whether it has issued a certificate that has its name as the issuer's.
     func hasIssued(_ certificate: LibraryCertificate) -> Bool {
         if let name = certificate.issuerKeyName, !self.keyNames.isEmpty { return self.keyNames.contains(name) }
         // Checking a signature takes longer than all else here.

@@ -117,7 +117,6 @@ struct RevocationList {
     }
 }
 
-/// What the library reads of a list.
 private struct LibraryList {
     let issuer: [UInt8]
     let issuerName: String

@@ -79,7 +79,6 @@ package struct RevocationLists: Sendable {
         self.judgeAuthorities(owners.map(\.certificates))
     }
 
-    /// The lists of a file, one at least.
     private static func lists(in file: [UInt8]) throws(Fault) -> [ArraySlice<UInt8>] {
         var lists: [ArraySlice<UInt8>] = []
         // DER begins with the tag of a sequence.

@@ -18,7 +18,6 @@ struct BackendLine: Equatable {
         var inFlight: Int
     }
 
-    /// The number of the moment at a time.
     static func moment(at time: NIODeadline) -> Int {
         Int(time.uptimeNanoseconds / UInt64(interval.nanoseconds))
     }
@@ -38,7 +37,6 @@ struct BackendLine: Equatable {
         }
     }
 
-    /// The report as a line.
     var line: String {
         (["\(requests)", "\(failures)"] + samples.map { "\($0.moment):\($0.inFlight)" }).joined(separator: " ")
     }

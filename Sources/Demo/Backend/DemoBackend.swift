@@ -4,7 +4,6 @@ final class DemoBackend {
     let process: ChildProcess
     /// Where it listens; 0 until it has said so.
     private(set) var port = 0
-    /// What it said last.
     private(set) var latest = BackendLine()
     private var reader: LineReader
 

@@ -1,4 +1,3 @@
-/// The backends of the demo, by how they behave.
 package enum DemoBackendKind: String, CaseIterable, Sendable {
     case steady
     case slow

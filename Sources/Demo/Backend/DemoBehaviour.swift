@@ -4,7 +4,6 @@ import NIOCore
 final class DemoBehaviour {
     /// What a request leads to.
     enum Reaction: Equatable {
-        /// An answer after a while.
         case answer(status: Int, after: TimeAmount)
         /// The connection closed without an answer.
         case hangUp
@@ -51,7 +50,6 @@ final class DemoBehaviour {
         }
     }
 
-    /// Ends what ``begin(now:luck:)`` began.
     func end() {
         inFlight -= 1
     }

@@ -1,7 +1,6 @@
 /// The demo's load process as the demo itself knows it.
 final class DemoLoad {
     let process: ChildProcess
-    /// What it reported last.
     private(set) var report = LoadResults()
     private var reader: LineReader
     private var answer: LoadResults?
@@ -35,7 +34,6 @@ final class DemoLoad {
         while !reader.isAtEnd { read() }
     }
 
-    /// Reads what it has said.
     func read() {
         for report in reader.lines(timeout: 0).compactMap(LoadResults.init(line:)) {
             if report.orders == orders, self.report.orders < orders { answer = report }

@@ -2,7 +2,6 @@
 struct LatencyHistogram {
     private static let subdivisions = 16
     private var counts = [Int](repeating: 0, count: 64 * subdivisions)
-    /// All latencies that were added.
     private(set) var total = 0
 
     /// Adds a latency; less than a microsecond counts as none.

@@ -54,7 +54,6 @@ final class LoadEngine {
         return report
     }
 
-    /// Sends nothing new.
     func end() {
         isEnding = true
         for connection in idle.joined() { connection.close() }

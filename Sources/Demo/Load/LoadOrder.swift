@@ -10,7 +10,6 @@ enum LoadOrder: Equatable {
     case rate(Int)
     /// Forget the latencies of the window and begin another.
     case window
-    /// End in order.
     case end
 
     /// Reads a line; nil when it is none.
@@ -29,7 +28,6 @@ enum LoadOrder: Equatable {
         }
     }
 
-    /// The order as a line.
     var line: String {
         switch self {
         case .ports(let ports): "ports " + ports.map { "\($0)" }.joined(separator: " ")

@@ -3,7 +3,6 @@ import NIOCore
 import NIOPosix
 import Terminal
 
-/// The process of all clients.
 package enum LoadProcess {
     /// How long what is on its way may take at the end.
     private static let endMax = Duration.seconds(8)

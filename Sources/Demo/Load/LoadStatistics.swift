@@ -39,7 +39,6 @@ struct LoadStatistics {
         window = LatencyHistogram()
     }
 
-    /// All there is to tell now.
     var current: LoadResults {
         var report = report
         report.windowAnswers = window.total

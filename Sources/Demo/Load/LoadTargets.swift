@@ -7,7 +7,6 @@ struct LoadTargets {
     struct Target: Equatable {
         /// Its part of all clients, relative to the others.
         var share: Int
-        /// Where it listens.
         var port: Int
         /// Changes whenever it becomes another process, so that connections to the former are not used any more.
         var generation = 0
@@ -35,7 +34,6 @@ struct LoadTargets {
         }
     }
 
-    /// A node refused a connection.
     mutating func refused(_ node: Int, now: Duration) {
         targets[node].avoidedUntil = now + Self.avoidance
     }

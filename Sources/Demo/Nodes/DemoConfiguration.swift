@@ -1,13 +1,10 @@
-/// The configuration of a node of the demo.
 struct DemoConfiguration {
-    /// A node's part in the cluster.
     struct ClusterPart {
         var keyFile: String
         /// Where living members gossip.
         var seeds: [String]
     }
 
-    /// The pool that all backends are in.
     static let pool = "web"
 
     var name: String

@@ -10,7 +10,6 @@ final class ChildProcess {
         var description: String { "cannot start \(name): \(String(cString: strerror(code)))" }
     }
 
-    /// How a process ended.
     enum Ending: Equatable {
         case exited(Int32)
         case killed(signal: Int32)

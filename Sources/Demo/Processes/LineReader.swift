@@ -1,6 +1,5 @@
 import Glibc
 
-/// Lines from a descriptor.
 struct LineReader {
     /// A line longer than this is none of the demo's: the stream counts as ended.
     private static let lineSizeMax = 65_536

@@ -9,7 +9,6 @@ enum DemoAct: String, CaseIterable {
     /// The same traffic with the cluster's view and without.
     case comparison
 
-    /// What it is, for a person.
     var title: String {
         switch self {
         case .weight: "a weight change"

@@ -17,7 +17,6 @@ struct DemoScript: Equatable {
     var lead: Duration
     /// The acts, one after the other.
     var slots: [Slot]
-    /// Acts there is no time for.
     var omitted: [DemoAct]
     /// Whether it begins again at its end.
     var repeats: Bool

@@ -18,7 +18,6 @@ struct DemoComparison: Equatable {
     var with: Side
     var without: Side
 
-    /// The two side by side.
     var lines: [String] {
         var table = TextTable([
             ("\(rate) REQUESTS A SECOND", .left), ("SECONDS", .right), ("ANSWERS", .right),

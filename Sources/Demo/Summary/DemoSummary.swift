@@ -7,7 +7,6 @@ struct DemoSummary {
     var backends: [(kind: DemoBackendKind, line: BackendLine)]
     /// Nil when there was none.
     var comparison: DemoComparison?
-    /// Acts there was no time for.
     var omitted: [DemoAct]
     var elapsed: Duration
 

@@ -1,4 +1,3 @@
-/// Numbers as the demo shows them.
 enum DemoNumbers {
     /// Groups thousands: `12,345`.
     static func count(_ value: Int) -> String {

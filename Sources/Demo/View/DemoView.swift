@@ -4,15 +4,12 @@ import Terminal
 
 /// What the demo shows while it runs: one moment, and one before for the rates.
 struct DemoView {
-    /// All that is known at a moment.
     struct Moment {
         var time: ContinuousClock.Instant
-        /// Where the cluster's page is.
         var page: String
         var nodes: [String]
         /// The node that tells of members.
         var observer: String
-        /// The members as it sees them.
         var members: [MemberReport]
         /// The backends as each node sees them; nil for a node that is not there.
         var reports: [[BackendReport]?]
@@ -115,7 +112,6 @@ struct DemoView {
 }
 
 extension Duration {
-    /// The duration in seconds.
     var inSeconds: Double {
         Double(components.seconds) + Double(components.attoseconds) / 1e18
     }

@@ -103,7 +103,6 @@ package struct ContainerWatch: Sendable {
     private enum End {
         /// Its events have ended, as they always do after a while.
         case over
-        /// There is no list.
         case broken(String)
         /// There are lists, but no events.
         case late(String)
@@ -157,7 +156,6 @@ package struct ContainerWatch: Sendable {
     }
 }
 
-/// Counts events.
 private final class Counter: Sendable {
     private let count = Atomic<Int>(0)
 

@@ -12,7 +12,6 @@ package struct BackendFile: Sendable {
     let stamp: FileStamp?
     /// The list, or why there is none.
     package let answer: NameAnswer<ListedBackend>
-    /// Whether there is no file.
     package var isMissing: Bool { stamp == nil }
 
     /// Reads a file; blocks until its disk answers.

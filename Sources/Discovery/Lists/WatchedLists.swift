@@ -9,7 +9,6 @@ struct ListOutcome: Sendable, Equatable {
 enum ListNews: Sendable, Equatable {
     /// There is no new list; `kept` values of the last one stay in use.
     case trouble(String, kept: Int)
-    /// There is a new list again.
     case recovered
 }
 
@@ -17,7 +16,6 @@ enum ListNews: Sendable, Equatable {
 struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Sendable {
     /// A list and the state of its look-ups.
     struct List: Sendable {
-        /// The list as it is known.
         fileprivate(set) var held = HeldList<Value>()
         /// Names of the pools that need it.
         fileprivate(set) var pools: Set<String> = []
@@ -41,7 +39,6 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     private var agenda: [Key: ContinuousClock.Instant] = [:]
     private var needs: [String: Set<Key>] = [:]
 
-    /// Begins without any list.
     init(interval: ClosedRange<Duration>, hold: ListHold) {
         self.interval = interval
         self.hold = hold

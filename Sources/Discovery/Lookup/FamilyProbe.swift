@@ -26,7 +26,6 @@ enum FamilyProbe {
         }
     }
 
-    /// Whether one of the addresses accepts a connection.
     private static func accepts(_ addresses: [ScopedAddress], port: Int) -> Bool {
         var waits = addresses.prefix(limit).compactMap { connect(to: $0, port: port) }
             .map { pollfd(fd: $0, events: Int16(POLLOUT), revents: 0) }

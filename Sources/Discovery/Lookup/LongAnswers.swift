@@ -17,7 +17,6 @@ final class LongAnswers: Sendable {
         questions.withLock { $0.contains(Question(name: name, type: type)) }
     }
 
-    /// Notes whether the answer to a question was long.
     func note(_ name: String, _ type: RecordType, isLong: Bool) {
         let question = Question(name: name, type: type)
         questions.withLock { questions in

@@ -3,7 +3,6 @@ import Glibc
 
 /// Sends questions to one list of name servers, using c-ares; to be used by one thread only.
 final class NameServerChannel {
-    /// The name servers, and how to ask them.
     let settings: NameServerSettings
     /// Whether it uses TCP from the beginning, with a single attempt, as for answers that are too long for UDP.
     let isForLongAnswers: Bool

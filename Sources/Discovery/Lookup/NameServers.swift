@@ -6,7 +6,6 @@ struct NameQuestion: Sendable {
     /// The complete name, without a final dot.
     var name: String
     var type: RecordType
-    /// The name servers, and how to ask them.
     var settings: NameServerSettings
     /// Whether to ask over TCP, because an answer over UDP may have been shortened.
     var isForLongAnswer = false
@@ -38,7 +37,6 @@ final class NameServers: Sendable {
         precondition(OwnThread.start { self.run() }, "no thread for questions to name servers")
     }
 
-    /// Asks one question.
     func ask(
         _ name: String,
         _ type: RecordType,

@@ -5,7 +5,6 @@ import Glibc
 
 /// The relevant contents of a name server's answer.
 struct Records: Sendable, Equatable {
-    /// The addresses of the name.
     var addresses: [ScopedAddress] = []
     /// The SRV records of the name, in the answer's order.
     var services: [ServiceRecord] = []
@@ -18,7 +17,6 @@ struct Records: Sendable, Equatable {
     /// The shortest time to live among the records; for an answer without records, how long that is valid.
     var lifetime = Duration.zero
 
-    /// No records.
     init() {}
 
     /// Parses a DNS message; nil when it is invalid.
@@ -127,7 +125,6 @@ struct Records: Sendable, Equatable {
     }
 }
 
-/// Types of records that are asked for.
 enum RecordType: UInt16, Sendable {
     case ipv4 = 1
     case alias = 5

@@ -29,7 +29,6 @@ enum Reply: Sendable, Equatable {
         }
     }
 
-    /// The records, if any.
     var records: Records? {
         if case .records(let records) = self { records } else { nil }
     }

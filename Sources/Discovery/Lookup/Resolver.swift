@@ -97,7 +97,6 @@ extension Resolver {
         return CText.string(name)
     }
 
-    /// The present settings for name servers.
     private var current: NameServerSettings {
         let own = settings.withLock { $0 }
         var current = file.value

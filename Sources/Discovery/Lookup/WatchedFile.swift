@@ -14,7 +14,6 @@ final class WatchedFile<Value: Sendable>: Sendable {
         self.parse = parse
     }
 
-    /// The present contents.
     var value: Value {
         last.withLock { last in
             let stamp = FileStamp(path: path)

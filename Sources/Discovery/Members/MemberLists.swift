@@ -1,7 +1,6 @@
 package import ApusConfiguration
 package import Base
 
-/// A list with its age.
 package struct AgedList<Value: Sendable & Equatable>: Sendable, Equatable {
     /// The list, which is not empty.
     package var values: [Value]

@@ -7,14 +7,11 @@ struct KnownLists: Sendable {
     var hosts: WatchedLists<String, ScopedAddress>
     /// SRV records by their name.
     var services: WatchedLists<String, ServiceRecord>
-    /// Lists of backends by their file's path.
     var files: WatchedLists<String, ListedBackend>
-    /// Lists of backends at URLs.
     var remote: WatchedLists<RemotePlace, ListedBackend>
     /// The family that answers, for hosts with addresses of both families and several of one.
     var families: WatchedLists<Endpoint, AddressFamily>
 
-    /// Begins without any list.
     init(_ settings: Configuration.ResolverSettings) {
         let hold = (empty: settings.hold.empty, failed: settings.hold.failed)
         hosts = .init(interval: settings.interval, hold: .init(empty: hold.empty, failed: hold.failed))
@@ -50,7 +47,6 @@ struct KnownLists: Sendable {
     }
 }
 
-/// IPv4 or IPv6.
 enum AddressFamily: Sendable, Equatable {
     case ipv4, ipv6
 }

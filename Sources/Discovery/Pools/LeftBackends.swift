@@ -14,7 +14,6 @@ extension Discovery {
     }
 }
 
-/// Where a pool has a backend from.
 package enum BackendOrigin: Sendable, Equatable {
     /// The configuration names it, and the pool is made from no list.
     case configuration
@@ -40,7 +39,6 @@ extension Discovery.StateMachine {
 }
 
 extension KnownLists {
-    /// Whether a pool is made from lists.
     func areNeeded(by pool: String) -> Bool {
         !(hosts.keys(of: pool).isEmpty && services.keys(of: pool).isEmpty && files.keys(of: pool).isEmpty
             && remote.keys(of: pool).isEmpty)

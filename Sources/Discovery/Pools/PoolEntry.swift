@@ -16,7 +16,6 @@ struct PoolEntry: Sendable {
     /// The name of the SRV records that it comes from.
     var service: String?
 
-    /// An entry for a backend as written.
     init(_ backend: Pool.Backend) {
         self.backend = backend
         address = backend.address.canonical

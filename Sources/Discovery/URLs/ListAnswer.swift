@@ -4,7 +4,6 @@ package import ApusConfiguration
 package enum ListAnswer: Sendable {
     /// An answer over HTTP, whatever its status is; names of its fields are in lower case.
     case answer(status: Int, fields: [(name: String, value: String)], body: [UInt8])
-    /// There is none.
     case failed(reason: String)
 }
 

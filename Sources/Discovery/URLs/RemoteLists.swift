@@ -25,14 +25,12 @@ final class RemoteLists: Sendable {
         var list: Pool.RemoteList
         /// The field that asks for a list other than the last one; nil where the whole is asked for.
         var version: (name: String, value: String)?
-        /// The last list.
         var answer: NameAnswer<ListedBackend>?
     }
 
     private let fetch: ListFetch
     private let known = Mutex<[RemotePlace: Known]>([:])
 
-    /// Begins without any list.
     init(fetching fetch: @escaping ListFetch) {
         self.fetch = fetch
     }

@@ -28,7 +28,6 @@ package struct BodyReader {
         case complete
         /// All bytes were used, or the rest is an incomplete line.
         case needsMore
-        /// The framing is invalid.
         case failed
     }
 

@@ -20,7 +20,6 @@ package struct BufferPool {
     /// A pool without spare buffers.
     package init() {}
 
-    /// An empty buffer.
     @inlinable
     package mutating func take() -> ByteBuffer {
         guard var buffer = self.spare.popLast() else {
@@ -30,7 +29,6 @@ package struct BufferPool {
         return buffer
     }
 
-    /// Returns a buffer to the pool.
     @inlinable
     package mutating func giveBack(_ buffer: consuming ByteBuffer) {
         guard self.spare.count < Self.spareMax, buffer.capacity <= Self.capacityMax else { return }

@@ -13,7 +13,6 @@ package struct BufferRing {
     /// The index of the buffer that was filled last.
     private var place = 0
 
-    /// A ring without buffers.
     package init() {}
 
     /// An empty buffer, which is to be given back when it is filled.

@@ -19,10 +19,8 @@ package struct OutputQueue {
     private var next = 0
     /// Whether the last of them is a buffer of the queue's own, to which further pieces can be copied.
     private var isLastOwn = false
-    /// Bytes of all pieces.
     package private(set) var byteCount = 0
 
-    /// A queue without bytes.
     package init() {}
 
     var isEmpty: Bool { self.byteCount == 0 }

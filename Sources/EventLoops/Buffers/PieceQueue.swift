@@ -38,7 +38,6 @@ package struct PieceQueue {
     /// Up to this size, copying is cheaper than a separate TLS record and system call.
     private static let joinedMax = 16_384
 
-    /// Removes all bytes.
     mutating func removeAll() {
         self.buffers = []
         self.index = 0

@@ -20,7 +20,6 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     private let client: ProxyHeader.Place?
     /// The port that it connects to; 0 for a client's connection and for a Unix socket.
     private let target: UInt16
-    /// The error that ended the connection.
     var failure: (any Error)?
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.

@@ -22,7 +22,6 @@ struct AlarmQueue {
     private var heap: [Place] = []
     private var tasks: [UInt64: () -> Void] = [:]
 
-    /// Whether no task waits.
     var isEmpty: Bool { self.tasks.isEmpty }
 
     /// When the next task is due at the earliest; nil when there is none.

@@ -148,7 +148,6 @@ package final class SocketLoop: @unchecked Sendable {
         Glibc.close(socket)
     }
 
-    /// Stops watching a socket.
     package func unwatch(_ socket: CInt) {
         self.table.remove(socket)
         var event = clinux_event(events: 0, data: 0)

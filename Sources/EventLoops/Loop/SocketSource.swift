@@ -37,6 +37,5 @@ public struct SocketEvents: OptionSet, Sendable {
     static let finished = SocketEvents(rawValue: CLINUX_FINISHED)
     /// Both directions are closed.
     static let over = SocketEvents(rawValue: CLINUX_OVER)
-    /// There is an error.
     package static let failed = SocketEvents(rawValue: CLINUX_FAILED)
 }

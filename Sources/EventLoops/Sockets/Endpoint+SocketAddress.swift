@@ -2,7 +2,6 @@ package import ApusConfiguration
 package import NIOCore
 
 extension Endpoint {
-    /// The endpoint of a socket's address.
     package init(_ address: SocketAddress) {
         switch address {
         case .v4, .v6: self = .ip(address.ipAddress ?? "", port: address.port ?? 0)

@@ -25,7 +25,6 @@ extension IPAddress {
 }
 
 extension RequestClient {
-    /// The client that connected from a socket address.
     init(_ address: SocketAddress?, isSecure: Bool) {
         self.init(address: IPAddress(address), port: UInt16(clamping: address?.port ?? 0), isSecure: isSecure)
     }

@@ -56,13 +56,11 @@ package struct ListeningSocket: Sendable {
     /// Why a listener could not be opened.
     package struct Failure: Error, CustomStringConvertible {
         package let address: String
-        /// The failed system call.
         package let call: String
         package let errno: CInt
         /// The listener's name, if the socket belongs to one.
         package var listener: String?
 
-        /// A failed call for an address.
         package init(address: String, call: String, errno: CInt) {
             self.address = address
             self.call = call

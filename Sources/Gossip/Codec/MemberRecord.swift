@@ -1,10 +1,8 @@
 /// What one member says about another, or about itself: everything about a member that is replicated.
 struct MemberRecord: Sendable, Equatable {
-    /// Who it is about.
     var identity: MemberIdentity
     /// The refutation counter (SWIM's incarnation number): only the member itself raises it, for each new statement about itself.
     var incarnation: UInt64
-    /// The state that the record claims.
     var state: MemberState
     /// Where it receives packets; members of earlier releases know this address only.
     var address: PeerAddress
@@ -27,11 +25,9 @@ struct MemberRecord: Sendable, Equatable {
 /// The beginning of a record, which is enough to decide whether the rest must be read: records that are known already cost
 /// little.
 struct MemberRecordHead: Sendable, Equatable {
-    /// Who it is about.
     var identity: MemberIdentity
     /// The refutation counter.
     var incarnation: UInt64
-    /// The state that the record claims.
     var state: MemberState
 }
 

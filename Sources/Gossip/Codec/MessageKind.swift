@@ -7,15 +7,12 @@ enum MessageKind: UInt8, Sendable {
     case padding = 0
     /// Asks a member whether it lives.
     case ping = 1
-    /// Answers a ping.
     case ack = 2
     /// Asks a member to ping another.
     case pingRequest = 3
     /// Answers a ping request: the member that was pinged has not answered so far.
     case nack = 4
-    /// One member's record.
     case member = 5
-    /// One operator's decision.
     case override = 6
     /// The sender's own load and opinions.
     case load = 7

@@ -20,7 +20,6 @@ struct PathAnswer: Sendable, Equatable {
     struct Entry: Sendable, Equatable {
         /// The hash of the name of the member that was to be reached.
         var name: UInt64
-        /// What was found.
         var result: PathResult
     }
 

@@ -43,7 +43,6 @@ struct PayloadReader {
         return kind
     }
 
-    /// Reads a byte.
     mutating func byte() -> UInt8? {
         guard position < end else { return nil }
         defer { position += 1 }

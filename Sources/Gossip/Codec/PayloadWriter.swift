@@ -14,7 +14,6 @@ struct PayloadWriter {
         bytes.append(PayloadFormat.version)
     }
 
-    /// Whether no message is in it.
     var isEmpty: Bool { bytes.count == 1 }
     /// Bytes that may still be written.
     var room: Int { limit - bytes.count }
@@ -79,7 +78,6 @@ struct PayloadWriter {
         end(mark)
     }
 
-    /// Appends a byte.
     mutating func byte(_ value: UInt8) {
         bytes.append(value)
     }

@@ -113,7 +113,6 @@ extension PayloadReader {
         return (Digest(members: members, overrides: overrides, additions: fixed64()), flags & 1 != 0)
     }
 
-    /// Reads the target of a ping.
     mutating func target() -> Ping.Target? {
         guard let hash = fixed64(), let epoch = varint() else { return nil }
         return Ping.Target(nameHash: hash, epoch: epoch)

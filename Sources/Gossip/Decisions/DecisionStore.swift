@@ -8,7 +8,6 @@ struct DecisionStore: Sendable {
         case known
         /// It has expired or was taken back so long ago that it need not be remembered.
         case over
-        /// There is no room for it.
         case refused
     }
 
@@ -41,7 +40,6 @@ struct DecisionStore: Sendable {
     /// A hash over all decisions of a kind that does not depend on their order.
     func digest(of kind: Decision.Kind) -> UInt64 { digests[kind] ?? 0 }
 
-    /// The decision about a subject.
     subscript(subject: Decision.Subject) -> Decision? {
         let index = index(of: subject)
         return index < all.count && all[index].subject == subject ? all[index] : nil

@@ -13,7 +13,6 @@ struct OpinionTable: Sendable {
 
     private var held: [BackendKey: Held] = [:]
 
-    /// Whether there are no opinions.
     var isEmpty: Bool { held.isEmpty }
 
     /// Takes in opinions.

@@ -9,7 +9,6 @@ struct OwnLoad: Sendable {
 
     /// The number of the last tick.
     private(set) var sequence: UInt64 = 0
-    /// When the last tick was.
     private(set) var tickedAt: Duration?
     private var report = LoadReport()
     private var opinions: [Opinion] = []
@@ -48,7 +47,6 @@ struct OwnLoad: Sendable {
         }
     }
 
-    /// The opinions with their age of now.
     func opinions(now: Duration) -> [Opinion] {
         opinions.indices.map { opinion($0, now: now) }
     }

@@ -2,7 +2,6 @@
 struct RelayBatch: Sendable {
     private static let bytesMax = 256 << 10
     private var reports: [(origin: MemberIdentity, body: [UInt8])] = []
-    /// Bytes that wait.
     private(set) var bytes = 0
 
     /// Adds a report.

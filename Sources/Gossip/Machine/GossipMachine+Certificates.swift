@@ -25,7 +25,6 @@ extension GossipMachine {
         return true
     }
 
-    /// Asks a member for its certificates.
     mutating func askForCertificates(of name: String, _ question: [UInt8]) {
         var writer = PayloadWriter(limit: settings.transferMax)
         guard let slot = table.slot(of: name), slot > 0, table.entries[slot].isLiving, life == .running,

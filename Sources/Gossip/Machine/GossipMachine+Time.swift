@@ -1,6 +1,5 @@
 import Base
 
-/// When things are due.
 struct Agenda: Sendable {
     /// The next probe of the member in turn.
     var probe = Duration.zero

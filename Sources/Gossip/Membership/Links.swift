@@ -51,7 +51,6 @@ struct LinkCheck: Sendable {
     /// The timeout for the answers to packets.
     private static let packetPatience = Duration.seconds(1)
 
-    /// Whether the full packet was answered.
     var isFullAnswered: Bool { answered.contains(full) }
     /// Whether the small packet was answered; nil when there is none.
     var isSmallAnswered: Bool? { small.map(answered.contains) }

@@ -5,7 +5,6 @@ extension MemberEntry {
     /// Whether ``others`` comes from the same announcement as the rest of the record.
     var hasAllAddresses: Bool { othersToldAt == incarnation }
 
-    /// Whether an address is one of those that the member advertises.
     func isAt(_ address: PeerAddress) -> Bool {
         address.isSamePlace(as: advertised) || others.contains { address.isSamePlace(as: $0) }
     }

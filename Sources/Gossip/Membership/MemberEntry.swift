@@ -6,13 +6,10 @@ struct MemberEntry: Sendable {
     let nameHash: UInt64
     /// Its refutation counter.
     var incarnation: UInt64
-    /// Whether it lives.
     var state: MemberState
     /// Where this node sends to it: one of the addresses that it advertises.
     var address: PeerAddress
-    /// The first address that it advertises.
     var advertised: PeerAddress
-    /// The other addresses that it advertises.
     var others: [PeerAddress] = []
     /// The refutation counter of the record that had ``others``; nil when none had.
     var othersToldAt: UInt64?
@@ -20,7 +17,6 @@ struct MemberEntry: Sendable {
     var facts: NodeFacts
     /// Its protocol number (``GossipProtocol``); nil until it has stated one itself.
     var protocolNumber: UInt8?
-    /// Whether only TCP reaches it.
     var isTCPOnly = false
     /// When it entered its state.
     var since: Duration
@@ -69,7 +65,6 @@ struct MemberEntry: Sendable {
         take(addressesOf: record, versions: versions)
     }
 
-    /// Whether it counts as living.
     var isLiving: Bool { state.isLiving && !isForgotten }
 
     /// The record to send to others now.
@@ -86,7 +81,6 @@ struct MemberEntry: Sendable {
         )
     }
 
-    /// The target of a ping to it.
     var target: Ping.Target { Ping.Target(nameHash: nameHash, epoch: identity.epoch) }
 
     /// Whether anything came from it at this moment or later, over UDP or TCP.
@@ -103,6 +97,5 @@ struct MemberEntry: Sendable {
 }
 
 extension MemberState {
-    /// Whether a member in this state counts as living.
     var isLiving: Bool { self == .alive || self == .suspect }
 }

@@ -6,7 +6,6 @@ struct MemberTable: Sendable {
     enum Standing: Sendable, Equatable {
         /// No member has the name.
         case unknown
-        /// It lives, in this slot.
         case living(Int)
         /// It is dead or has left.
         case gone(Int)
@@ -52,7 +51,6 @@ struct MemberTable: Sendable {
         living.reduce(GossipProtocol.own) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
     }
 
-    /// The slot of the member of this name.
     func slot(of name: String) -> Int? { slots[name] }
 
     /// What the table knows about the sender of a packet, by the identity in it.

@@ -16,11 +16,8 @@ struct Probe: Sendable {
     var epoch: UInt64
     /// The number of the ping, which answers repeat.
     var sequence: UInt64
-    /// When the ping was sent.
     var sentAt: Duration
-    /// When the stage ends.
     var deadline: Duration
-    /// The present stage.
     var stage = Stage.direct
     /// The number of members that were asked to ping.
     var helpers = 0
@@ -34,11 +31,9 @@ struct Probe: Sendable {
 struct RelayedProbe: Sendable {
     /// The number of this node's ping, which the probed member's answer repeats.
     var sequence: UInt64
-    /// The member that is probed.
     var slot: Int
     /// The number of the requesting member's probe, for the answer to it.
     var originalSequence: UInt64
-    /// The address of the requesting member.
     var requester: PeerAddress
     /// Whether the requesting member is known at that address, so that the answer may be longer than the request.
     var isPlaceKnown: Bool

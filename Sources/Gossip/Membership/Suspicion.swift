@@ -11,7 +11,6 @@ struct Suspicion: Sendable {
     /// When the suspect is given up.
     var deadline = Duration.zero
 
-    /// A first accusation.
     init(slot: Int, epoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
         self.slot = slot
         self.epoch = epoch

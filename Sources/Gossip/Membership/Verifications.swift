@@ -1,13 +1,10 @@
 /// Members that others say are alive and that count as dead here: they are pinged a few times, and only their own answers count.
 struct Verifications: Sendable {
-    /// A member to ping.
     struct Item: Sendable {
         /// The member that is said to be alive.
         var identity: MemberIdentity
         var address: PeerAddress
-        /// Pings that were sent.
         var tries = 0
-        /// When the next one is due.
         var dueAt: Duration
     }
 
@@ -20,7 +17,6 @@ struct Verifications: Sendable {
 
     /// The number of members to ping.
     var count: Int { items.count }
-    /// When the next ping is due.
     var nextDue: Duration? { items.isEmpty ? nil : items.map(\.dueAt).min() }
 
     /// Adds a member, unless it is in the list already.

@@ -2,11 +2,9 @@
 package struct ClusterView: Sendable, Equatable {
     package struct Member: Sendable, Equatable {
         package var identity: MemberIdentity
-        /// Whether it lives.
         package var state: MemberState
         /// The first address that it advertises for gossip.
         package var address: PeerAddress
-        /// Its other addresses for gossip.
         package var otherAddresses: [PeerAddress]
         /// The facts that it announces about itself.
         package var facts: NodeFacts

@@ -1,9 +1,7 @@
 /// Versions of IP that a socket can send to.
 package struct IPVersions: OptionSet, Sendable, Equatable {
     package let rawValue: UInt8
-    /// IPv4.
     package static let v4 = IPVersions(rawValue: 1)
-    /// IPv6.
     package static let v6 = IPVersions(rawValue: 2)
     package static let all: IPVersions = [.v4, .v6]
 
@@ -11,6 +9,5 @@ package struct IPVersions: OptionSet, Sendable, Equatable {
         self.rawValue = rawValue
     }
 
-    /// Whether an address is of one of them.
     package func reach(_ address: PeerAddress) -> Bool { contains(address.bytes.count == 4 ? .v4 : .v6) }
 }

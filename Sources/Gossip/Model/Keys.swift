@@ -6,12 +6,10 @@
 package struct BackendKey: Hashable, Sendable, Comparable {
     package var rawValue: UInt64
 
-    /// A key with this hash.
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
-    /// By hash.
     package static func < (one: BackendKey, other: BackendKey) -> Bool { one.rawValue < other.rawValue }
 }
 
@@ -19,12 +17,10 @@ package struct BackendKey: Hashable, Sendable, Comparable {
 package struct PoolKey: Hashable, Sendable, Comparable {
     package var rawValue: UInt64
 
-    /// A key with this hash.
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
 
-    /// By hash.
     package static func < (one: PoolKey, other: PoolKey) -> Bool { one.rawValue < other.rawValue }
 }
 
@@ -32,7 +28,6 @@ package struct PoolKey: Hashable, Sendable, Comparable {
 package struct CountedKey: Hashable, Sendable {
     package var rawValue: UInt64
 
-    /// A key with this hash.
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }
@@ -42,7 +37,6 @@ package struct CountedKey: Hashable, Sendable {
 package struct BucketKey: Hashable, Sendable {
     package var rawValue: UInt64
 
-    /// A key with this hash.
     package init(rawValue: UInt64) {
         self.rawValue = rawValue
     }

@@ -75,7 +75,6 @@ package struct LoadReport: Sendable, Equatable {
     /// Clients that the others have to know of; a report received from another member has 0 for those that matter no more.
     package var clientCounts: [ClientCount] = []
 
-    /// Gathers numbers.
     package init(
         counts: [BackendCount] = [],
         rates: [PoolRate] = [],

@@ -1,10 +1,8 @@
 /// What a member found out of where backends are: by its name servers, or at a URL.
 package struct NameList: Sendable, Equatable {
-    /// A question about a name.
     package struct Question: Sendable, Hashable {
         /// The type of the records that are wanted.
         package enum Kind: UInt8, Sendable, Hashable, CaseIterable {
-            /// The addresses of a host.
             case addresses = 0
             /// The hosts and ports of a service, from SRV records (RFC 2782).
             case services = 1
@@ -26,7 +24,6 @@ package struct NameList: Sendable, Equatable {
     /// One SRV record of a service.
     package struct Service: Sendable, Equatable {
         package var target: String
-        /// The port that the service listens on.
         package var port: UInt16
         /// The record's priority; the lowest comes first.
         package var priority: UInt16
@@ -35,7 +32,6 @@ package struct NameList: Sendable, Equatable {
         /// The host's addresses, each 4 or 16 bytes in network order; empty when they have to be looked up separately.
         package var addresses: [[UInt8]]
 
-        /// A service on a host.
         package init(target: String, port: UInt16, priority: UInt16, weight: UInt16, addresses: [[UInt8]] = []) {
             self.target = target
             self.port = port

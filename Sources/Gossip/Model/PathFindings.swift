@@ -1,6 +1,5 @@
 /// Which members reach which, as they themselves found out when an operator asked.
 package struct PathFindings: Sendable, Equatable {
-    /// Whether the member answered.
     package enum Answer: String, Sendable, Equatable {
         /// It reported which members it reaches.
         case told
@@ -18,7 +17,6 @@ package struct PathFindings: Sendable, Equatable {
         /// Whether it counts as living; members that died within the last minutes take part too, since they may be alive but
         /// unreachable.
         package var isLiving: Bool
-        /// Whether the member answered.
         package var answer: Answer
     }
 

@@ -16,7 +16,6 @@ struct NameSearch: Sendable {
 
     /// The questions of the current search, each with the most recent answer so far.
     private var open: [(question: NameList.Question, best: NameList?)] = []
-    /// The questions for the next search.
     private var waiting: [NameList.Question] = []
     /// Hashes of the names of the members that were asked in the current search.
     private var asked: Set<UInt64> = []
@@ -27,7 +26,6 @@ struct NameSearch: Sendable {
     /// When the next step is due; nil when there is nothing to do, or only an answer to wait for.
     private(set) var dueAt: Duration?
 
-    /// The questions of the current search.
     var questions: [NameList.Question] { open.map(\.question) }
 
     /// Adds a question for the next search, unless it is being asked already.
@@ -53,7 +51,6 @@ struct NameSearch: Sendable {
         return found
     }
 
-    /// Whether a member may be asked in the current search.
     func mayAsk(_ member: UInt64) -> Bool { asked.count < Self.membersMax && !asked.contains(member) }
 
     /// Notes that a member was asked in the current search.

@@ -13,7 +13,6 @@ struct PathCheck: Sendable {
         }
 
         let end: PathEnd
-        /// What was found out.
         var result = PathResult()
         /// The numbers of the pings that were sent.
         var pings: [UInt64] = []
@@ -109,7 +108,6 @@ struct PathCheck: Sendable {
         return true
     }
 
-    /// A stream probe ended.
     mutating func endStream(to name: UInt64, passes: Bool) {
         guard let index = ways.firstIndex(where: { $0.end.nameHash == name && $0.stream == .open }) else { return }
         ways[index].stream = .over

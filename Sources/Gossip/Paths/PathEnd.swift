@@ -4,12 +4,10 @@ struct PathEnd: Sendable {
     let target: Ping.Target
     /// Where this node sends to it.
     let address: PeerAddress
-    /// Whether it counts as living.
     let isLiving: Bool
     /// Whether its release supports path requests; true also while its protocol number is not known.
     let canTell: Bool
 
-    /// A member as it is known now.
     init(_ entry: MemberEntry) {
         name = entry.identity.name
         target = entry.target

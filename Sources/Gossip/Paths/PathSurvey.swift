@@ -1,6 +1,5 @@
 /// Asks all members which others they reach, for an operator: once to begin their checks, then repeatedly until these have ended.
 struct PathSurvey: Sendable {
-    /// One member and its answers.
     struct Member: Sendable {
         let end: PathEnd
         /// Whether it answered; nil while that is not settled.
@@ -11,7 +10,6 @@ struct PathSurvey: Sendable {
         var isAsked = false
         /// The number of requests without an answer.
         var failures = 0
-        /// When to ask it next.
         var nextQuestion: Duration
     }
 
@@ -28,7 +26,6 @@ struct PathSurvey: Sendable {
     /// The time after which the survey ends, without waiting for checks that have not.
     private static let patience = Duration.seconds(15)
 
-    /// The request that all members are sent.
     let request: PathRequest
     private(set) var members: [Member]
     private let deadline: Duration
@@ -54,7 +51,6 @@ struct PathSurvey: Sendable {
         return members.firstIndex { $0.answer == nil && !$0.isAsked && $0.nextQuestion <= now }
     }
 
-    /// Notes that a member was asked.
     mutating func ask(_ index: Int) { members[index].isAsked = true }
 
     /// Takes in an answer.

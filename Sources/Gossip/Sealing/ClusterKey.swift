@@ -3,7 +3,6 @@ package import Cryptography
 
 /// A secret that all members share: 256 bits, from which every member derives the keys of its packets.
 package struct ClusterKey: Sendable, Equatable {
-    /// Bytes of a key.
     package static let byteCount = 32
 
     /// The short hash that stands for the key in packets, in status and in logs.

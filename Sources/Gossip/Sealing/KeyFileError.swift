@@ -4,7 +4,6 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
     package struct Fault: Sendable, Equatable {
         /// The line, from 1; nil when the fault is the whole file's.
         package var line: Int?
-        /// What is wrong there.
         package var problem: Problem
 
         package init(line: Int?, problem: Problem) {
@@ -13,7 +12,6 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
         }
     }
 
-    /// What can be wrong.
     package enum Problem: Error, Sendable, Equatable {
         /// The file could not be read, for the system's reason.
         case unreadable(String)
@@ -37,7 +35,6 @@ package struct KeyFileError: Error, Sendable, Equatable, CustomStringConvertible
         case sameID(Int)
     }
 
-    /// The file's name.
     package var file: String
     /// What is wrong, in the order of lines; never empty.
     package var faults: [Fault]

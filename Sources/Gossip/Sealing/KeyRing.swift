@@ -19,7 +19,6 @@ package struct KeyRing: Sendable, Equatable {
 
     package var sealing: ClusterKey { keys[0] }
 
-    /// The key with this identifier.
     package subscript(_ id: KeyID) -> ClusterKey? {
         keys.first { $0.id == id }
     }

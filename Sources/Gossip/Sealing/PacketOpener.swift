@@ -58,7 +58,6 @@ package struct PacketOpener: Sendable {
         self.senders = SenderTable(sizeMax: sendersMax)
     }
 
-    /// How many senders are remembered.
     package var senderCount: Int { senders.count }
 
     /// Opens packets for a new epoch of this node from now on; counters that were seen stay seen.

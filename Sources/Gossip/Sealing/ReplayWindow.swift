@@ -27,7 +27,6 @@ struct ReplayWindow: Sendable, Equatable {
     /// How much longer a packet may take than one that was sent after it.
     private static let delayMax = Duration.seconds(2)
 
-    /// Marks a counter as seen.
     mutating func mark(_ counter: UInt64, now: Duration? = nil) {
         if let newest, counter > newest {
             forget(from: newest + 1, count: counter - newest)

@@ -16,7 +16,6 @@ package struct SealHeader: Sendable, Equatable {
 
     /// What the bytes are for.
     var kind: SealKind
-    /// Whether the payload is sealed.
     var isSealed: Bool
     /// The identifier of the key it is sealed with; in an insecure cluster a checksum of the context.
     var key: KeyID

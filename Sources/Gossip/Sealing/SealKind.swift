@@ -12,7 +12,6 @@ package struct SealMark: Sendable, Hashable {
     package var sender: MemberIdentity
     package var counter: UInt64
 
-    /// Names sealed bytes.
     package init(sender: MemberIdentity, counter: UInt64) {
         self.sender = sender
         self.counter = counter

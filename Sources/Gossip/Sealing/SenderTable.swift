@@ -8,7 +8,6 @@ import Cryptography
 struct SenderTable: Sendable {
     /// One sender's latest life.
     struct Life: Sendable {
-        /// When it began.
         let epoch: UInt64
         /// Counters seen, by kind; answers are bound to their request and need none.
         private var windows: [SealKind: ReplayWindow] = [:]
@@ -47,7 +46,6 @@ struct SenderTable: Sendable {
     /// How many senders are remembered.
     var count: Int { lives.count }
 
-    /// The latest life of a name.
     subscript(_ name: String) -> Life? { lives[name] }
 
     /// Takes in an authentic payload of the latest life of its sender, or of a later one.

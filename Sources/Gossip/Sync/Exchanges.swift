@@ -11,7 +11,6 @@ struct TransferSections: OptionSet, Sendable {
 
 /// Exchanges in progress: requests over TCP that wait for their answers.
 struct Exchanges: Sendable {
-    /// What a request is for.
     enum Purpose: Sendable, Equatable {
         /// To fetch the cluster's state for the first time.
         case join
@@ -37,7 +36,6 @@ struct Exchanges: Sendable {
     struct Pending: Sendable {
         var id: UInt64
         var purpose: Purpose
-        /// Where it went.
         var address: PeerAddress
         /// When it counts as failed even if the runner has not reported its end.
         var deadline: Duration
@@ -47,7 +45,6 @@ struct Exchanges: Sendable {
     private var pending: [Pending] = []
     private var lastID: UInt64 = 0
 
-    /// How many wait.
     var count: Int { pending.count }
     /// When the first one counts as failed.
     var nextDeadline: Duration? { pending.isEmpty ? nil : pending.map(\.deadline).min() }

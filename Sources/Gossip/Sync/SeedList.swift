@@ -7,7 +7,6 @@ struct SeedList: Sendable {
     ///
     /// They are tried again: an address that several nodes share may lead to another one the next time.
     private var returning: Set<PeerAddress> = []
-    /// How many were asked in this round.
     private var asked = 0
 
     /// No seeds.

@@ -10,7 +10,6 @@ package struct WebSocketKey: Equatable, Sendable {
     /// The value of `Sec-WebSocket-Key`.
     package let text: String
 
-    /// A key that was received.
     init(_ text: String) { self.text = text }
 
     /// A key of random bits.

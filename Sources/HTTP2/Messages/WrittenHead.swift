@@ -16,7 +16,6 @@ struct WrittenHead {
     /// Bytes of the head, its empty line included.
     private(set) var length = 0
     private(set) var framing = Framing.none
-    /// The status of a response.
     private(set) var status = 0
     /// Whether it is a HEAD request, whose answer has no body.
     private(set) var isHead = false

@@ -14,7 +14,6 @@ class FieldSection {
 
     /// The most bytes of text that are kept.
     final var limit = 0
-    /// The first fault.
     final var fault: Fault?
 
     func begin(limit: Int) {
@@ -22,7 +21,6 @@ class FieldSection {
         self.fault = nil
     }
 
-    /// The next field came.
     final func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         guard self.fault == nil else { return }
         do throws(SectionFault) {

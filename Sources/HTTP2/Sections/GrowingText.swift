@@ -4,7 +4,6 @@ import HTTPWire
 struct GrowingText: ~Copyable {
     private var base: UnsafeMutableRawPointer
     private var capacity: Int
-    /// Bytes of the text.
     private(set) var count = 0
 
     /// An empty text with room for so many bytes.
@@ -47,7 +46,6 @@ struct GrowingText: ~Copyable {
         text.withUTF8 { self.append(UnsafeRawBufferPointer($0)) }
     }
 
-    /// Appends a field as a line.
     mutating func appendLine(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         let count = name.count + value.count + 4
         if self.capacity - self.count < count { self.grow(by: count) }

@@ -7,7 +7,6 @@ final class RequestSection: FieldSection {
         var body = FramedBody.none
         /// Whether the method is HEAD, so that the answer has no body whatever its fields say.
         var isHead = false
-        /// Whether it is a call of gRPC.
         var isGRPC = false
         /// Whether it asks for another protocol (RFC 8441), as a request with Upgrade does over HTTP/1.1.
         var asksForProtocol = false
@@ -23,7 +22,6 @@ final class RequestSection: FieldSection {
         var path: ByteRange?
         var wantedProtocol: ByteRange?
 
-        /// Notes where the value of a field is.
         mutating func note(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(SectionFault) {
             if name.equals(":method") {
                 try Self.set(&self.method, value)

@@ -12,7 +12,6 @@ package enum SectionFault: Error, Equatable, CaseIterable, Sendable {
     case misplacedPseudoField
     /// A pseudo field that has to be there, or to have a value.
     case missingPseudoField
-    /// The method is no token.
     case malformedMethod
     /// The path is missing, or would mean something else in a request line.
     case malformedPath

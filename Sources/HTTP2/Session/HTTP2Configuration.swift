@@ -2,7 +2,6 @@ package import HTTPWire
 
 /// What one end of a connection allows the other end to do.
 package struct HTTP2Configuration: Sendable {
-    /// Whether this end is the server.
     package let isServer: Bool
     /// The values of its first SETTINGS frame (RFC 9113 section 6.5.2).
     let settings: [(id: SettingIdentifier, value: Int)]

@@ -72,7 +72,6 @@ extension HTTP2Session {
         }
     }
 
-    /// A whole frame came.
     func frameArrived(_ frame: UnsafePointer<nghttp2_frame>) -> Int32 {
         let head = frame.pointee.hd
         let endsStream = head.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
@@ -136,7 +135,6 @@ extension HTTP2Session {
         self.streamClosed(stream, HTTP2Code(code))
     }
 
-    /// Writes a frame with a part of a body.
     func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {
         self.take(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeadSize))
         guard count > 0 else { return }

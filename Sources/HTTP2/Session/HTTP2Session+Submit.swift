@@ -3,7 +3,6 @@ import HTTPWire
 
 /// Calls of streams to the library.
 extension HTTP2Session {
-    /// Sends a section.
     func submit(_ table: FieldTable, on stream: HTTP2Stream, endsStream: Bool) {
         if !stream.secretNames.isEmpty { table.protect(stream.secretNames) }
         let flags = endsStream ? NGHTTP2_FLAG_END_STREAM.rawValue : NGHTTP2_FLAG_NONE.rawValue
@@ -64,7 +63,6 @@ extension HTTP2Session {
             && nghttp2_session_get_stream_remote_window_size(self.handle, stream.id) != 0
     }
 
-    /// Ends a stream with a code.
     func submitReset(_ stream: HTTP2Stream, _ code: HTTP2Code) {
         if stream.id > 0 {
             nghttp2_submit_rst_stream(self.handle, 0, stream.id, code.rawValue)

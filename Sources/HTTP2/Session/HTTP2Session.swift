@@ -7,7 +7,6 @@ import HTTPWire
 /// ``tellUsers()`` report the events to the streams' users, and sends what ``produce(into:)`` writes. Only its own event loop may
 /// use it.
 package final class HTTP2Session {
-    /// Whether this end is the server.
     package let isServer: Bool
     /// The scheme of requests that do not say how their client came.
     let scheme: StaticString
@@ -15,7 +14,6 @@ package final class HTTP2Session {
     let configuration: HTTP2Configuration
     /// Creates the users of a client's streams; nil at a client's own end.
     package unowned(unsafe) var user: (any HTTP2SessionUser)?
-    /// The library's session.
     private(set) var handle: OpaquePointer?
 
     /// The streams that are open, or have a request that waits to be sent.
@@ -49,7 +47,6 @@ package final class HTTP2Session {
     var held: [(stream: HTTP2Stream, head: [UInt8])] = []
 
     // The end.
-    /// Whether streams that begin now are refused.
     package var refusesStreams = false
     /// The last stream that a client began and this end served.
     package internal(set) var lastStream: Int32 = 0
@@ -78,7 +75,6 @@ package final class HTTP2Session {
     /// Streams to be reset when all that was written before has left.
     private var resetsDue: [HTTP2Stream] = []
     private var earlyAnswers = EarlyAnswers()
-    /// How many PINGs were sent.
     private var pings = 0
 
     /// A session whose first frames are ready for ``produce(into:)``.

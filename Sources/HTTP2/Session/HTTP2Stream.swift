@@ -9,7 +9,6 @@ package final class HTTP2Stream {
         case section
         /// The body is to come. Can transition to ``complete`` and ``refused``.
         case body
-        /// All was received.
         case complete
         /// It was malformed; what still comes is thrown away.
         case refused
@@ -47,7 +46,6 @@ package final class HTTP2Stream {
     // The request.
     /// Whether the method is HEAD, so that the answer has no body whatever its fields say.
     var isToHead = false
-    /// Whether it is a call of gRPC.
     package internal(set) var isCall = false
     /// Whether the client asks for another protocol, so that it would take any success for the tunnel (RFC 8441).
     package private(set) var asksForProtocol = false

@@ -19,7 +19,6 @@ package protocol HTTP2StreamUser: AnyObject {
 package struct HTTP2StreamNews: OptionSet, Sendable {
     package let rawValue: UInt8
 
-    /// Made from its bits.
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// More text was kept.
@@ -48,7 +47,6 @@ package protocol HTTP2SessionUser: AnyObject {
 package struct HTTP2Code: Equatable, Sendable {
     package let rawValue: UInt32
 
-    /// A code by its number.
     package init(_ rawValue: UInt32) { self.rawValue = rawValue }
 
     /// The end of a connection or a stream without an error.

@@ -39,7 +39,6 @@ struct ResetAllowance {
         return self.left >= 0 ? .fine : self.left >= -2 * self.most ? .refusing : .abuse
     }
 
-    /// A request was waited for.
     mutating func waited() { if self.left < self.most { self.left += 1 } }
 
     private mutating func refill(now: UInt64) {

@@ -284,7 +284,6 @@ struct URIPlace {
         self.path = UnsafeRawBufferPointer(rebasing: text[max(start, end)...])
     }
 
-    /// The port to which it leads.
     fileprivate var port: Int? {
         let host = BackwardRewrite.withoutPort(self.authority)
         guard host.count < self.authority.count else { return self.isSecure ? 443 : 80 }

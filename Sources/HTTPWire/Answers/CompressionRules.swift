@@ -2,7 +2,6 @@
 package struct CompressionRules: Sendable {
     /// What becomes of an answer.
     package enum Verdict {
-        /// It is sent as it is.
         case leave
         /// Its head is replaced by this one, and its body stays.
         case mark([UInt8])

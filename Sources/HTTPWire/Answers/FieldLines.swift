@@ -3,7 +3,6 @@ package struct FieldLines: Sequence, IteratorProtocol {
     package struct Line {
         /// Where the line lies in the head, its CRLF included.
         package let range: Range<Int>
-        /// The name as it is written.
         package let name: UnsafeRawBufferPointer
         /// The value, without the white space around it.
         package let value: UnsafeRawBufferPointer

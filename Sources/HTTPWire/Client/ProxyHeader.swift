@@ -10,7 +10,6 @@ package struct ProxyHeader: Equatable, Sendable {
         /// The port, 0 where none is known.
         package var port: UInt16
 
-        /// The place with this address and port.
         package init(_ address: IPAddress, port: UInt16) {
             self.address = address
             self.port = port
@@ -46,7 +45,6 @@ package struct ProxyHeader: Equatable, Sendable {
     /// The protocol that client and front have negotiated (PP2_TYPE_ALPN); nil where the header does not say.
     package var applicationProtocol: String?
 
-    /// A header with these addresses.
     package init(route: AddressPair?) {
         self.route = route
     }
@@ -65,7 +63,6 @@ package struct ProxyHeader: Equatable, Sendable {
         case tooLong
     }
 
-    /// The result of parsing.
     package enum Outcome: Equatable, Sendable {
         /// More are needed; what is there may be a header.
         case incomplete

@@ -17,7 +17,6 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     /// Which fields about clients are believed in its requests.
     package var trust = FieldTrust()
 
-    /// A client that connected from an address.
     package init(address: IPAddress? = nil, port: UInt16 = 0, isSecure: Bool = false) {
         self.address = address
         self.port = port

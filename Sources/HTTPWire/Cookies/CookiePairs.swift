@@ -26,7 +26,6 @@ package struct CookiePairs {
             return UnsafeRawBufferPointer(rebasing: text[..<length])
         }
 
-        /// Whether it has this name, case and all.
         package func hasName(_ name: UnsafeRawBufferPointer) -> Bool { self.name.elementsEqual(name) }
     }
 

@@ -4,7 +4,6 @@ import Base
 ///
 /// It is `apus1.`, 16 characters of base64url that stand for the backend, and `~`.
 package enum SessionTag {
-    /// Bytes of a tag.
     package static let length = 23
     private static let prefix = Array("apus1.".utf8)
     private static let end = UInt8(ascii: "~")

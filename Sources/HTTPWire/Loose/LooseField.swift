@@ -1,6 +1,5 @@
 /// A field line of a backend, read as far as it makes sense.
 struct LooseField {
-    /// The name, which is a token.
     let name: UnsafeRawBufferPointer
     /// The value without the white space and control characters around it.
     let value: UnsafeRawBufferPointer

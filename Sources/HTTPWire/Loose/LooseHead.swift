@@ -23,7 +23,6 @@ struct LooseHead {
     /// Whether every reader finds the same end of the answer.
     private var isCertain = true
 
-    /// Reads a head from its first byte.
     mutating func read(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> Outcome {
         let available = UnsafeRawBufferPointer(rebasing: bytes.prefix(limits.headerSize))
         let incomplete: Outcome = bytes.count >= limits.headerSize ? .failed(.headTooLarge) : .incomplete

@@ -11,7 +11,6 @@ package struct ClientHello: Equatable, Sendable {
     /// Whether it speaks TLS 1.3.
     package var speaksTLS13 = false
 
-    /// A ClientHello with this name and these protocols.
     package init(serverName: String?, protocols: [String] = []) {
         self.serverName = serverName
         self.protocols = protocols

@@ -2,7 +2,6 @@
 ///
 /// All work is done once: a client that sends single bytes costs no more than one that sends all of them.
 package struct ClientHelloReader: Sendable {
-    /// The result so far.
     package enum Outcome: Equatable, Sendable {
         /// More are needed; what is there may be a ClientHello.
         case incomplete

@@ -3,7 +3,6 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
     /// One bit for each.
     package let rawValue: UInt8
 
-    /// Made from its bits.
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// RSA, with keys of any length.
@@ -14,11 +13,9 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
     package static let p384 = Self(rawValue: 4)
     /// ECDSA with the curve P-521.
     package static let p521 = Self(rawValue: 8)
-    /// Ed25519.
     package static let ed25519 = Self(rawValue: 16)
     /// ECDSA with any curve.
     package static let ecdsa: Self = [.p256, .p384, .p521]
-    /// Whatever there is.
     package static let all: Self = [.rsa, .ecdsa, .ed25519]
 
     /// The kind of a public key (RFC 5280 section 4.1.2.7); empty for one that is not known here.

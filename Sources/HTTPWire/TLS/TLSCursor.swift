@@ -6,7 +6,6 @@ struct TLSCursor {
         self.bytes = bytes
     }
 
-    /// Whether all is read.
     var isEmpty: Bool { bytes.isEmpty }
 
     /// Passes over bytes; false when there are fewer.

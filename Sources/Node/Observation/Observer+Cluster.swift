@@ -8,7 +8,6 @@ import Statistics
 extension Observer {
     /// The node that is asked for the picture.
     struct Asked: Sendable {
-        /// This node's name.
         var name: String
         /// nil at a node without a cluster.
         var cluster: ClusterService?

@@ -75,7 +75,6 @@ struct AuthService: Sendable {
         case originalURL = "X-Original-URL"
         case originalURI = "X-Original-URI"
 
-        /// Those that a service needs.
         static func all(for service: Route.ForwardAuth) -> [Self] {
             if let names = service.sentHeaders?.map({ $0.lowercased() }) {
                 return self.allCases.filter { place in

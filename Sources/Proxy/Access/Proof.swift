@@ -28,7 +28,6 @@ struct Proof: Sendable {
 
 /// A kind of authentication that needs a proof in each request.
 protocol ProofGate: Sendable {
-    /// The cache of results.
     var findings: ProofCache { get }
 
     /// The proof in a request; nil when there is none.

@@ -1,14 +1,12 @@
 /// A field as it is written; services and applications may have names of users in other encodings than UTF-8.
 typealias FieldLine = (name: String, value: [UInt8])
 
-/// Who a client has proven to be.
 struct ProvenClient: Sendable {
     /// The user's name for the access log; empty where the proof has none.
     var user = ""
     /// Fields by which backends hear it.
     var lines: [FieldLine] = []
 
-    /// Somebody without a name.
     init() {}
 
     init(user: String, lines: [FieldLine]) {

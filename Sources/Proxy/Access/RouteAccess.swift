@@ -40,7 +40,6 @@ final class RouteAccess: Sendable {
 }
 
 extension CrossOriginRules {
-    /// The rules of a configuration.
     init(_ cors: Route.CrossOrigin) {
         self.init(
             origins: cors.origins?.map { OriginPattern($0) },

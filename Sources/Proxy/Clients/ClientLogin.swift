@@ -18,7 +18,6 @@ final class ClientLogin {
     /// The backend of a pool at which the client has logged in last; nil for none.
     func backend(in pool: LoopPool) -> LoopBackend? { self.connections.last { $0.pool === pool }?.backend }
 
-    /// Adds a connection.
     fileprivate func add(_ upstream: UpstreamHandler) {
         self.connections.append(upstream)
         upstream.login = self

@@ -10,7 +10,6 @@ struct ProxyAnnouncement {
     /// The header until it is sent.
     private var header: ByteBuffer?
 
-    /// The announcement of a client.
     init(route: ProxyHeader.AddressPair?, version: ProxyHeader.Version) {
         self.route = route
         self.header = ByteBuffer(bytes: ProxyHeader(route: route).bytes(version))

@@ -66,7 +66,6 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     /// The pool of a client's new sessions, as of the last reload; nil when no route matches.
     func pool(for client: SocketName) -> LoopPool? { self.settings.pool(for: client).map { self.listener.pools[$0] } }
 
-    /// Sessions open now.
     var sessionCount: Int { self.sessions.count }
 
     // MARK: Datagrams
@@ -133,7 +132,6 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         return !self.isClosed
     }
 
-    /// Counts datagrams that were lost.
     func lose(_ count: Int, _ loss: DatagramLoss) { self.listener.metrics.datagrams.lose(count, loss) }
 
     func answered(_ arrival: ReceivedDatagrams) { self.listener.metrics.datagrams.answers.count(arrival) }

@@ -7,7 +7,6 @@ import Routing
 
 /// Picking a backend, sending to it, and moving on to another one.
 extension DatagramSession {
-    /// What became of a datagram.
     enum Delivery {
         /// It was written to the backend's socket with this result: a value of errno, 0 when the kernel accepted it.
         case sent(CInt)

@@ -8,7 +8,6 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class LoopDatagrams {
-    /// The worker's event loop.
     let loop: SocketLoop
     let batch: DatagramBatch
     private var listeners: [DatagramListener] = []
@@ -48,7 +47,6 @@ final class LoopDatagrams {
         self.listeners.removeAll { $0 === listener }
     }
 
-    /// Sessions open now.
     var sessionCount: Int { self.listeners.reduce(0) { $0 + $1.sessionCount } }
 
     /// A backend's host name has other addresses.
@@ -56,7 +54,6 @@ final class LoopDatagrams {
         for listener in self.listeners { listener.backendMoved(backend, now: now) }
     }
 
-    /// Ends everything.
     func stop(now: UInt64) {
         for listener in self.listeners { listener.close(now: now) }
     }

@@ -19,7 +19,6 @@ struct Attempt: ~Copyable {
 
     init(_ lease: consuming Lease) { self.lease = lease }
 
-    /// The backend that is tried.
     var backend: LoopBackend { self.lease.backend }
 
     /// Ends the attempt, whose answer is complete.

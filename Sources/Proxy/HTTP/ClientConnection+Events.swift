@@ -62,10 +62,8 @@ extension ClientConnection: ConnectionUser {
 
     // MARK: Calls to the connection
 
-    /// Whether the connection is over.
     var isGone: Bool { self.connection == nil }
 
-    /// Sends bytes at once.
     func send(_ bytes: ByteBuffer) {
         self.connection?.send(bytes)
         self.lookAtRoom()
@@ -81,7 +79,6 @@ extension ClientConnection: ConnectionUser {
         return sending
     }
 
-    /// Sends what waits.
     func flush() {
         self.connection?.flush()
         self.lookAtRoom()

@@ -12,7 +12,6 @@ import Routing
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class ClientConnection: TimedObject, @unchecked Sendable {
-    /// What the connection's deadline is for.
     enum DeadlinePurpose {
         /// The end of the TLS handshake.
         case handshake
@@ -51,7 +50,6 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         fileprivate var isReadHeld = false
     }
 
-    /// The result of reading a head.
     private enum HeadResult {
         case incomplete
         case began(length: Int, Destination)
@@ -76,7 +74,6 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     var input = Input()
     /// The request under way; nil between two.
     private(set) var exchange: Exchange?
-    /// Whether there was any request.
     private(set) var hasServed = false
     /// Whether the backend connection of the last request will soon be reusable; the next request waits for that.
     private var awaitsBackend = false

@@ -150,7 +150,6 @@ extension Exchange {
         }
     }
 
-    /// The client's connection is gone.
     func clientGone(now: UInt64) {
         // True only for a tunnel in which both sides have finished.
         let isOver = self.machine.response == .complete

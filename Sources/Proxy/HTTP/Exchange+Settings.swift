@@ -66,7 +66,6 @@ extension Exchange {
         set { self.attempt?.connection = newValue }
     }
 
-    /// Whether the request is in flight at a backend.
     func isInFlight(at backend: BackendShared) -> Bool { self.attempt != nil && self.backend?.shared === backend }
 
     /// Whether an incomplete head of an answer has arrived.
@@ -91,7 +90,6 @@ extension Exchange {
         if self.machine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 
-    /// The exchange's extras, made where there are none.
     func useExtras() -> ExchangeExtras {
         if let extras = self.extras { return extras }
         let extras = ExchangeExtras()

@@ -9,7 +9,6 @@ import Routing
 /// An exchange that changes the protocol becomes a tunnel and takes both connections with it: none of them ever serves
 /// another exchange.
 struct ExchangeStateMachine {
-    /// The request's side.
     enum Request: Equatable {
         /// No exchange: between two requests. Can transition to ``receivingBody`` and ``complete``.
         case idle
@@ -34,7 +33,6 @@ struct ExchangeStateMachine {
         case attached(reused: Bool)
     }
 
-    /// The response's side.
     enum Response: Equatable {
         /// Nothing of a final response was sent to the client. Can transition to ``receivingBody``, ``complete`` and
         /// ``tunnel``.
@@ -71,7 +69,6 @@ struct ExchangeStateMachine {
         case answer(AnswerReason)
     }
 
-    /// What to do with a response's head.
     enum ResponseHeadAction: Equatable {
         /// Forward an interim (1xx) head; another head follows.
         case forwardInterim

@@ -62,7 +62,6 @@ final class Exchange {
     /// Nil where the request is not traced.
     var span: SpanRecord?
 
-    /// Its links in a pool's queue.
     var queueLinks = QueueLinks()
 
     /// An exchange for a connection; later it may serve others.

@@ -13,9 +13,7 @@ final class ExchangeExtras {
     var written: RouteTemplates.Written?
     /// The values of the request for an error text of the node's own; nil where the head that a backend gets is enough.
     var notes: AnswerNotes?
-    /// The answer's body where that is a file.
     var file: FileBody?
-    /// The answer's body where that is compressed.
     var compressed: CompressedBody?
     /// The tags of the client's cached copies, where the backend knows them by others; see ``EncodedTag``.
     var knownTags: [UInt8]?

@@ -51,7 +51,6 @@ final class UnwantedInput {
     /// Nanoseconds that the client may be silent for.
     var pause: UInt64 { self.isBody ? max(self.bodyPause, Self.lingerTime) : Self.lingerTime }
 
-    /// The client is waited for from now on.
     func waitBegan(now: UInt64) { self.pace?.waitBegan(now: now) }
 
     /// Throws bytes away; false when there are too many, or too few for the time that they took.

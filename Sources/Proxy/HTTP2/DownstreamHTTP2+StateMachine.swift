@@ -32,13 +32,11 @@ struct DownstreamHTTP2StateMachine {
     }
 
     private(set) var state = State.serving
-    /// Streams open now.
     private(set) var streams = 0
 
     /// Whether requests that come now are served; the client was told of those that are not.
     var takesStreams: Bool { self.state == .serving || self.state == .announced }
 
-    /// A request comes.
     mutating func streamBegan() -> Action {
         self.streams += 1
         return self.streams == 1 && self.state == .serving ? .stopWaiting : .none

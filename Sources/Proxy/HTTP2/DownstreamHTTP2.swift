@@ -71,7 +71,6 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
 
     func user(for stream: HTTP2Stream) -> any HTTP2StreamUser { DownstreamStream(stream, connection: self) }
 
-    /// A stream's request begins.
     func streamBegan(_ stream: DownstreamStream) {
         if stream.asksForProtocol { self.tunnels.append(stream) }
         self.perform(self.machine.streamBegan())

@@ -103,6 +103,5 @@ final class DownstreamStream: FramedConnection {
 }
 
 extension SectionFault {
-    /// The answer to a request with this fault.
     var reason: AnswerReason { self == .connectUnsupported ? .notImplemented : .malformedRequest }
 }

@@ -25,7 +25,6 @@ class FramedConnection: Connection, HTTP2StreamUser {
     private final var isEnding = false
     /// Whether the user was not yet told that the connection is over.
     final private(set) var isOpen = true
-    /// What broke the stream.
     final var failure: (any Error)?
 
     init(_ stream: HTTP2Stream, of parent: HTTP2Connection) {

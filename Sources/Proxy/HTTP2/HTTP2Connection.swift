@@ -26,7 +26,6 @@ class HTTP2Connection: SocketSource, ConnectionUser {
         self.pieceSize = isSecure ? PieceQueue.sizeMax : 4 * (16_384 + 9) + 1_024
     }
 
-    /// Uses a connection from now on.
     final func use(_ bytes: Connection) {
         self.bytes = bytes
         bytes.user = self

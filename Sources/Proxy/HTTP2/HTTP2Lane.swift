@@ -9,7 +9,6 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class HTTP2Lane {
-    /// The pool that owns this lane.
     private unowned(unsafe) let pool: LoopPool
 
     init(pool: LoopPool) { self.pool = pool }

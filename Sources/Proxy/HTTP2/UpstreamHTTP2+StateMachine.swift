@@ -1,6 +1,5 @@
 /// What an HTTP/2 connection to a backend may be used for.
 struct UpstreamHTTP2StateMachine {
-    /// The state of the connection.
     enum State: Equatable {
         /// It is being established; exchanges wait for it. Can transition to ``open``, ``leaving`` and ``closed``.
         case connecting
@@ -74,6 +73,5 @@ struct UpstreamHTTP2StateMachine {
         return self.streams == 0 ? .close : .none
     }
 
-    /// The connection is gone.
     mutating func closed() { self.state = .closed }
 }

@@ -34,7 +34,6 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     var isAnswerAwaited = false
     /// Whether the backend gets no more exchanges since it sends nothing.
     var isSilent = false
-    /// What broke the connection.
     var fault: (any Error)?
 
     init(lane: HTTP2Lane, pool: LoopPool, backend: LoopBackend, tls: SecuredConnection?, host: String?) {
@@ -74,7 +73,6 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// Whether further exchanges may begin, as far as there is room for them.
     var takesStreams: Bool { self.machine.state == .open }
 
-    /// Whether the connection is over.
     var isOver: Bool { self.machine.state == .closed }
 
     /// Gives an owner a stream as soon as there is one, and not before this has returned.

@@ -20,7 +20,6 @@ final class ClientPlaces: Sendable {
     /// How many more connections may come.
     var room: Int { self.places.room }
 
-    /// A connection was accepted.
     func enter() { self.places.takeAnyway() }
 
     /// A connection that was counted is closed.

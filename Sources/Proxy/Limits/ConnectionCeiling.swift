@@ -13,7 +13,6 @@ struct ConnectionCeiling: Equatable {
     let least: Int
     /// The most connections that are ever taken.
     let most: Int
-    /// The present ceiling.
     private(set) var value: Int
     /// The fraction of the memory that was in use when the ceiling was last lowered.
     private var lowered = 0.0

@@ -8,7 +8,6 @@ import Routing
 ///
 /// They have no lines of their own in the access log, since a flood of them is what such limits are for.
 struct RefusedClients: Sendable {
-    /// Which limit of which listener it was.
     struct Limit: Hashable, Sendable {
         let listener: String
         let reason: AnswerReason

@@ -93,7 +93,6 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
 struct ClientRoom {
     /// The limit on client connections, common to all event loops.
     var places = Places()
-    /// Clients that are being turned away now.
     var turnedAway = 0
     /// Clients that were turned away so far.
     var turnedAwayTotal: UInt64 = 0

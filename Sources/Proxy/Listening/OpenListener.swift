@@ -13,7 +13,6 @@ struct OpenListener: Sendable {
     var name: String
     /// The listener as configured, but for its name.
     var configured: Listener
-    /// Whether the socket was inherited.
     var isInherited: Bool
     /// The address it is bound to, with the port that the kernel chose.
     var address: SocketAddress

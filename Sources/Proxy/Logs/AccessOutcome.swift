@@ -14,7 +14,6 @@ struct AccessOutcome {
     /// The last backend; nil when there was none.
     var backend: BackendShared?
     var reason: AnswerReason?
-    /// How a session of UDP ended.
     var end: SessionEnd?
     var fault: AnswerFault?
     var failedAttempts = ""

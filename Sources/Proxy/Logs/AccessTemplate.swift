@@ -242,7 +242,6 @@ struct AccessTemplate: Sendable {
         }
     }
 
-    /// Whether a part is the first line of the request.
     private func isFirstLine(_ part: Part) -> Bool {
         guard case .kept(let index, _) = part, index >= self.ofClient.count,
             case .logged(.request) = self.ofRequest[index - self.ofClient.count]

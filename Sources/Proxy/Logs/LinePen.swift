@@ -12,7 +12,6 @@ struct LinePen {
         self.end = start
     }
 
-    /// Bytes written.
     var count: Int { self.end - self.start }
 
     mutating func write(_ text: StaticString) {

@@ -4,7 +4,6 @@ import Logs
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// The access logs of a node.
 struct AccessLogs {
     /// The log of the configuration in force; nil for none.
     var present: AccessLog?

@@ -34,7 +34,6 @@ final class Worker: @unchecked Sendable {
     var spans = LoopSpans()
     /// What the loop has to do with UDP; nil where there are no sockets, as in tests.
     let datagrams: LoopDatagrams?
-    /// The event loop with its sockets.
     var sockets: SocketLoop {
         guard let datagrams = self.datagrams else { preconditionFailure("this worker has no sockets") }
         return datagrams.loop
@@ -49,7 +48,6 @@ final class Worker: @unchecked Sendable {
     private var spareExchanges: [Exchange] = []
     /// All client connections of HTTP/2.
     private var http2: [ObjectIdentifier: DownstreamHTTP2] = [:]
-    /// Client connections open now.
     private(set) var connectionCount = 0
     /// The limit on the node's client connections, and those that were turned away.
     var clients = ClientRoom()
@@ -76,7 +74,6 @@ final class Worker: @unchecked Sendable {
     var mayHold: Bool { self.heldBytes < Self.heldBytesMax }
     /// Whether bodies may be gathered that could go on at once.
     var mayGather: Bool { self.mayHold && self.held.hasRoom }
-    /// The compression of answers on this loop.
     private(set) lazy var compression = CompressionLane(eventLoop: self.eventLoop)
     private var peers: [Worker] = []
     private var clock = WallClock()
@@ -139,7 +136,6 @@ final class Worker: @unchecked Sendable {
         for listener in self.listeners { listener.streamCounters.keep(self.pools) }
     }
 
-    /// Adds a listener that opens on this loop.
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
         listener.takeMaps(budget: self.scanBudget)

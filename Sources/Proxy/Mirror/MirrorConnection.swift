@@ -54,7 +54,6 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.write(now: now)
     }
 
-    /// Connects to one address of the backend.
     func connect(_ round: AddressRound, by tls: SecuredConnection?) {
         let worker = self.pool.worker
         self.round = round

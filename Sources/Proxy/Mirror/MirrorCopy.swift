@@ -4,7 +4,6 @@ import NIOCore
 
 /// A copy of a request, built while the request itself is forwarded.
 struct MirrorCopy {
-    /// The pool that gets it.
     let pool: LoopPool
     let method: HTTPWire.Method
     /// The head as the backend gets it.
@@ -13,7 +12,6 @@ struct MirrorCopy {
     let limit: Int
     /// The hash key, for pools that choose backends by one.
     let key: UInt64
-    /// The client of the request.
     let client: IPAddress?
     /// The PROXY header that tells the pool's backends whose request it is; nil for none.
     var announcement: ByteBuffer?

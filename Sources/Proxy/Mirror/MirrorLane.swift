@@ -139,7 +139,6 @@ final class MirrorLane {
 
 /// How a copy's exchange ended.
 enum MirrorOutcome {
-    /// With an answer of this status.
     case answered(Int)
     case failed(BackendFailure)
 }

@@ -2,7 +2,6 @@ import Balancing
 
 /// What a pool decided for one request.
 enum BackendPick: ~Copyable {
-    /// A slot at this backend.
     case backend(Lease)
     /// All backends that could serve the request are at their limits: waiting may help.
     case full
@@ -27,7 +26,6 @@ struct TriedBackends {
         return true
     }
 
-    /// Whether a backend was tried.
     func contains(_ backend: LoopBackend) -> Bool { self.backends.contains { $0 === backend } }
 
     /// The same by the indices that the backends have now, as picks need them; backends that have left the pool are left out.

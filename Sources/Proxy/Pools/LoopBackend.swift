@@ -7,7 +7,6 @@ import Statistics
 /// The object stays the same as long as the pool has the backend, whatever else comes and goes there. Code that works with the
 /// backend holds this object and not its index in the pool's list, which changes. Confined to its event loop.
 final class LoopBackend: @unchecked Sendable {
-    /// What all event loops share of it.
     let shared: BackendShared
     /// Its index in the pool's present list, which picks use; nil once it has left the pool.
     fileprivate(set) var place: Int?
@@ -59,7 +58,6 @@ final class LoopBackend: @unchecked Sendable {
     func renew() { self.generation &+= 1 }
 }
 
-/// What was counted at a backend.
 struct BackendCounts: Sendable, Equatable {
     var requests: UInt64 = 0
     var failures: UInt64 = 0

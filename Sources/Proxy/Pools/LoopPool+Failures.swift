@@ -6,7 +6,6 @@ import Routing
 
 /// Passive health: what live traffic shows about backends.
 extension LoopPool {
-    /// A backend answered an exchange.
     func recordOutcome(status: Int, backend: LoopBackend, of exchange: Exchange) {
         if status >= 500 {
             self.recordFailure(.status(status), backend: backend, of: exchange.requestMark)

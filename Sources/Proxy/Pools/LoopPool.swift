@@ -211,7 +211,6 @@ final class LoopPool: @unchecked Sendable {
         return lane
     }
 
-    /// Closes all kept connections.
     func dropAllIdle() {
         for backend in self.backends { self.dropIdle(backend) }
     }

@@ -1,6 +1,5 @@
 /// A request or a stream that asks a pool for a backend, and may have to wait for one with room.
 protocol PoolClient: AnyObject {
-    /// Backends that it has tried already.
     var tried: TriedBackends { get }
     /// When it came, in nanoseconds of the monotonic clock: who waits the longest is served first.
     var cameAt: UInt64 { get }

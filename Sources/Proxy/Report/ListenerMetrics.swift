@@ -34,13 +34,11 @@ struct ListenerMetrics: Sendable {
         self.routes[index] &+= 1
     }
 
-    /// The listener has other routes now.
     mutating func forgetRoutes() { self.routes = [] }
 
     /// Counts an answer that a route gave.
     mutating func countAnswer(status: Int) { self.answers[status, default: 0] &+= 1 }
 
-    /// Adds another loop's counts.
     mutating func merge(_ other: ListenerMetrics) {
         self.connections += other.connections
         self.tunnels += other.tunnels

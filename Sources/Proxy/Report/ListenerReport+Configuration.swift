@@ -88,7 +88,6 @@ extension Route.Host {
 }
 
 extension Route {
-    /// Where its requests go.
     fileprivate func destination(pools: [String]) -> String {
         guard self.files != nil else { return self.target.summary(pools: pools) }
         return self.target == .respond(Self.missingFile) ? "files" : "files, \(self.target.summary(pools: pools))"

@@ -36,7 +36,6 @@ struct PoolMetrics: Sendable {
         self.sessions[Int(result.rawValue)] &+= 1
     }
 
-    /// Adds another loop's counts.
     mutating func merge(_ other: PoolMetrics) {
         if self.responses.isEmpty {
             self.responses = other.responses
@@ -120,7 +119,6 @@ struct DurationHistogram: Sendable {
         self.sumMicroseconds &+= microseconds
     }
 
-    /// Adds another loop's counts.
     mutating func merge(_ other: DurationHistogram) {
         for index in self.counts.indices { self.counts[index] &+= other.counts[index] }
         self.sumMicroseconds &+= other.sumMicroseconds

@@ -89,7 +89,6 @@ extension ProxyServer {
         }
     }
 
-    /// What event loops counted at one backend.
     private struct LoopBackendCounts: Sendable {
         let backend: BackendShared
         let pool: String

@@ -18,7 +18,6 @@ extension LoopPool {
         return self.lease(self.present.table.acquire(key: key, nameHashes: nameHashes, tried: tried.places), now: now)
     }
 
-    /// Why a session cannot have its backend.
     func whyNotSession(_ backend: LoopBackend, tried: TriedBackends) -> StickySession.Result {
         let snapshot = self.present
         if tried.contains(backend) { return .failed }

@@ -58,7 +58,6 @@ extension StreamConnection {
         stream.meet(connection, tls: secured)
     }
 
-    /// Begins with a client's connection.
     private func meet(_ connection: Connection, tls: ClientTLS?) {
         self.client = StreamSide(.client, of: self, on: connection, tls: tls)
         self.worker.streams.append(self)
@@ -70,7 +69,6 @@ extension StreamConnection {
         self.source = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: tls != nil)
     }
 
-    /// A side's connection is established.
     func opened(_ side: StreamSide) {
         let now = NIODeadline.now().uptimeNanoseconds
         switch side.side {

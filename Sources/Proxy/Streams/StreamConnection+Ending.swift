@@ -70,7 +70,6 @@ extension StreamConnection {
         }
     }
 
-    /// A side's connection is gone.
     func closed(_ side: StreamSide) {
         let now = NIODeadline.now().uptimeNanoseconds
         let wasConnecting = self.machine.phase == .connecting
@@ -123,7 +122,6 @@ extension StreamConnection {
         return isRefusal ? .tlsAlertReceived : .connectionTerminated
     }
 
-    /// Does what the state machine decided.
     func perform(_ action: StreamStateMachine.Action, now: UInt64) {
         switch action {
         case .none, .retry: break

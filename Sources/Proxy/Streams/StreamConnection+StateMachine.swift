@@ -26,7 +26,6 @@ struct StreamStateMachine {
         case over
     }
 
-    /// What is to be done.
     enum Action: Equatable {
         case none
         /// The backend failed before any bytes were exchanged: try another one.
@@ -132,7 +131,6 @@ struct StreamStateMachine {
         }
     }
 
-    /// The node ends it.
     mutating func abandoned() {
         self.phase = .over
     }

@@ -64,7 +64,6 @@ struct StreamCounters {
         self.former = self.former.filter { names.contains($0.key) }
     }
 
-    /// The sums of all counters now.
     var totals: StreamTotals {
         var totals = StreamTotals()
         for counter in Array(self.counters.values) + self.leaving + self.former.values { totals.add(counter) }
@@ -101,7 +100,6 @@ struct StreamTotals: Sendable {
         self.counts[key, default: Counts()].merge(counts)
     }
 
-    /// Adds another loop's counts.
     mutating func merge(_ other: StreamTotals) {
         for (key, counts) in other.counts { self.counts[key, default: Counts()].merge(counts) }
     }

@@ -7,7 +7,6 @@ import Routing
 /// Confined to its event loop.
 final class StreamList {
     private var first: StreamConnection?
-    /// How many there are.
     private(set) var count = 0
 
     func append(_ stream: StreamConnection) {
@@ -37,7 +36,6 @@ final class StreamList {
         return found
     }
 
-    /// Ends all that are left.
     func endAll() {
         for stream in self.all() { stream.end(.shutdown) }
     }

@@ -6,13 +6,11 @@ import Routing
 
 /// The owner of a TLS handshake, which may be ended to make room for others.
 protocol HandshakeOwner: AnyObject {
-    /// Ends the handshake, for this reason.
     func endHandshake(_ failure: HandshakeFailure)
 }
 
 extension ClientConnection: HandshakeOwner {}
 
-/// The TLS of one client's connection.
 final class ClientTLS: SecuredConnection, ClientIdentity {
     var certificate: [UInt8] = []
     var subject = ""
@@ -32,7 +30,6 @@ final class ClientTLS: SecuredConnection, ClientIdentity {
 struct HandshakeQueue {
     private var first: ClientTLS?
     private unowned(unsafe) var last: ClientTLS?
-    /// How many there are.
     private(set) var count = 0
 
     /// Appends a connection's handshake.

@@ -11,7 +11,6 @@ struct Collector: Sendable {
     /// Bytes of an answer that are read.
     private static let answerSize = 65_536
 
-    /// The configuration that it was made for.
     let traces: Traces
     private let address: WebAddress
     private let fields: [(name: String, value: String)]

@@ -48,7 +48,6 @@ final class SpanExporter: Sendable {
         }
     }
 
-    /// Takes spans that have ended.
     func take(_ batch: SpanBatch) { self.state.withLockedValue { $0.queue.add(batch) } }
 
     /// Sends what is due, unless that is under way; returns at once.

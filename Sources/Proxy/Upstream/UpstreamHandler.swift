@@ -61,13 +61,11 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.host = host
     }
 
-    /// Uses a connection from now on.
     func use(_ connection: Connection) {
         self.connection = connection
         connection.user = self
     }
 
-    /// The connection is established.
     func opened() {
         self.isOpen = true
     }
@@ -149,16 +147,13 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// Whether more may be written without growing the queue of unsent bytes over its limit.
     var isWritable: Bool { self.connection?.isWritable ?? true }
 
-    /// Whether a flush has something to do.
     var needsFlush: Bool { self.connection?.needsFlush ?? false }
 
-    /// Sends bytes at once.
     func send(_ bytes: ByteBuffer) { self.connection?.send(bytes) }
 
     /// Lets bytes wait for the flush.
     func enqueue(_ bytes: ByteBuffer) { self.connection?.enqueue(bytes) }
 
-    /// Sends what waits.
     func flush() { self.connection?.flush() }
 
     /// Ends the sending direction behind all that was written.

@@ -79,7 +79,6 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// The reason phrase of the answer's status.
     package var phrase: StaticString {
         switch self.status {
         case 400: "Bad Request"

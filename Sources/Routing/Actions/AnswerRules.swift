@@ -46,7 +46,6 @@ package final class AnswerRules: Sendable {
 }
 
 extension CompressionRules {
-    /// The rules of a configuration.
     fileprivate init(_ compression: Answers.Compression) {
         let codings = compression.encodings.map { encoding -> ContentCoding in
             switch encoding {

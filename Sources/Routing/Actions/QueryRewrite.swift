@@ -39,7 +39,6 @@ struct QueryRewrite: Sendable {
         }
     }
 
-    /// Whether its texts have the request's ID.
     var needsRequestID: Bool {
         switch self.form {
         case .whole(let text): text.template?.needsRequestID == true

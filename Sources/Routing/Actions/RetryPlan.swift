@@ -14,7 +14,6 @@ package final class RetryPlan: Sendable {
     package static let usualWait = Retries.defaults.wait.nanoseconds
     private let statuses: [Int]
 
-    /// What a configuration says.
     package init(_ retries: Retries) {
         var rules = RetryRules()
         rules.attemptsMax = retries.attempts

@@ -6,7 +6,6 @@ package import Files
 /// It has indices of pools, which mean others after a reload: whoever keeps it for longer has to keep the pools too. Exchanges keep
 /// its ``settings``.
 package final class RouteActions: Sendable {
-    /// Where requests go.
     package enum Target: Sendable {
         case pool(Int)
         case split(WeightedSplit)

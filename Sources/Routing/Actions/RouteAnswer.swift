@@ -14,7 +14,6 @@ package struct RouteAnswer: Sendable {
     /// Whether a text that says what the status means is added, an operator's or the usual one.
     package var isExplained = false
 
-    /// An answer with these parts.
     package init(status: Int, head: [UInt8], body: [UInt8] = []) {
         self.status = status
         self.head = head

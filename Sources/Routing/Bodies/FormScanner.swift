@@ -2,7 +2,6 @@ import HTTPWire
 
 /// Finds fields in an `application/x-www-form-urlencoded` body.
 enum FormScanner {
-    /// What was found.
     enum Finding: Equatable {
         case found([UInt8])
         case missing

@@ -189,7 +189,6 @@ struct JSONScanner {
         return self.position - start
     }
 
-    /// The text of a string.
     private struct Text {
         /// As it is written between the quotes.
         let written: UnsafeRawBufferPointer

@@ -4,7 +4,6 @@ import HTTPWire
 
 /// A route's condition on the body of a request.
 final class BodyCondition: Sendable {
-    /// The result of a condition on a body.
     enum Verdict {
         case matches
         case fails

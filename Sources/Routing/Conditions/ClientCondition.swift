@@ -7,7 +7,6 @@ package struct ClientCondition: Sendable {
     private let addresses: AddressSet
     private let isNegated: Bool
 
-    /// The condition of a configuration.
     package init(_ client: Route.Client) {
         self.addresses = AddressSet(client.ranges)
         self.isNegated = client.isNegated

@@ -38,7 +38,6 @@ struct QueryCondition: Sendable {
         return decoded == written ? [written] : [written, decoded]
     }
 
-    /// Whether a request's parameters match.
     func matches(_ request: RoutedRequest) -> Bool {
         var isPresent = false
         for place in self.places {

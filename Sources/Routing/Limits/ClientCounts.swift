@@ -55,7 +55,6 @@ package final class ClientCounts: Sendable {
     /// A connection that was counted has ended.
     func leave(_ key: UInt64) { self.shard(of: key).clients.withLock { $0.leave(key) } }
 
-    /// How many clients have an entry.
     var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.count } } }
 
     // MARK: Other nodes
@@ -119,6 +118,5 @@ package struct CountedConnection: Sendable {
         self.counts = counts
     }
 
-    /// The connection has ended.
     package func leave() { self.counts.leave(self.key) }
 }

@@ -5,7 +5,6 @@ import HTTPWire
 
 /// What becomes of somebody who comes to a limit.
 package enum LimitOutcome: Sendable {
-    /// There is no limit for it.
     case free
     /// It is let in, and counts until it leaves.
     case counted(CountedConnection)

@@ -1,6 +1,5 @@
 /// The clients of one part of ``ClientCounts``.
 struct CountedClients: Sendable {
-    /// What is known of a client.
     private struct Client {
         /// Its connections at this node.
         var own: UInt32 = 0
@@ -45,7 +44,6 @@ struct CountedClients: Sendable {
     /// Keys of the clients that others are told of, and of some that they were told of before.
     private var told: [UInt64] = []
 
-    /// How many clients there are.
     var count: Int { self.clients.count }
 
     /// Counts a connection, unless the client has reached the limit; `nodes`: How many share the limit.
@@ -55,7 +53,6 @@ struct CountedClients: Sendable {
         return true
     }
 
-    /// A connection has ended.
     mutating func leave(_ key: UInt64) {
         guard let index = self.clients.index(forKey: key), self.clients.values[index].own > 0 else {
             assertionFailure("a client has ended more connections than it had")

@@ -6,7 +6,6 @@ import ApusConfiguration
 /// than the bucket takes to fill up: the virtual scheduling of the generic cell rate algorithm (ITU-T I.371). Times are
 /// nanoseconds of the monotonic clock.
 struct TokenBucket: Sendable, Equatable {
-    /// The result of taking a token.
     enum Result: Equatable {
         /// A token; the bucket will be full at this moment.
         case taken(fullAt: UInt64)

@@ -22,7 +22,6 @@ package final class CheckedMaps: Sendable {
 
     private let entries = Mutex<[Entry]>([])
 
-    /// Keeps what was read of a file.
     func keep(_ index: MapIndex, of file: MapFile, _ stamp: FileStamp) {
         // A file that is still being written may change without another stamp.
         guard !stamp.isFresh else { return }

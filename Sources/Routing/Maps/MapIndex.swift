@@ -90,7 +90,6 @@ struct MapIndex: Sendable {
         }
     }
 
-    /// What the table has for a key.
     func find(_ key: UnsafeRawBufferPointer, _ budget: ScanBudget) -> Finding {
         guard budget.allows(steps: 1 + key.count / 16) else { return .unclear }
         switch self.form {

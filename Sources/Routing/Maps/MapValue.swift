@@ -1,12 +1,10 @@
 import ApusConfiguration
 
-/// The value of a map's entry.
 enum MapValue: Sendable {
     case text([UInt8])
     /// A text with values of the request.
     case template(CompiledTemplate)
 
-    /// A value as it is written.
     init(_ text: some Sequence<UInt8>) {
         let bytes = Array(text)
         guard bytes.contains(UInt8(ascii: "$")),
@@ -19,7 +17,6 @@ enum MapValue: Sendable {
     }
 }
 
-/// An entry of a map as it is written.
 struct MapEntry {
     let key: ArraySlice<UInt8>
     let value: ArraySlice<UInt8>

@@ -17,7 +17,6 @@ package struct CompiledMap: Sendable {
         self.fallback = MapValue(map.fallback.utf8)
     }
 
-    /// What was found for a key.
     fileprivate struct Found {
         let value: MapValue
         /// Where the groups of the expression matched in the key, where there is one.
@@ -29,7 +28,6 @@ package struct CompiledMap: Sendable {
     /// Another number whenever a search may find something else than before.
     fileprivate var version: Int { self.tables.reduce(0) { $0 + $1.version } }
 
-    /// The key of a request.
     fileprivate func key(of values: TemplateValues) -> [UInt8] {
         var key: [UInt8] = []
         self.key.write(values.forKey, to: &key)
@@ -63,7 +61,6 @@ package struct CompiledMap: Sendable {
     }
 }
 
-/// The maps of a configuration.
 package final class ValueMaps: Sendable {
     private let maps: [String: CompiledMap]
 
@@ -80,7 +77,6 @@ package final class ValueMaps: Sendable {
 ///
 /// Confined to its event loop.
 package final class LoopMaps {
-    /// The last search in a map.
     private struct Search {
         let key: [UInt8]
         let version: Int

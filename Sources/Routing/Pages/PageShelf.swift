@@ -11,10 +11,8 @@ package final class PageShelf {
 
     private var pages: [String: PageText] = [:]
 
-    /// A shelf without pages.
     package init() {}
 
-    /// The page of a file.
     func page(at path: String, as format: Answers.ErrorPage.Format) throws(PageFault) -> PageText {
         if let page = self.pages[path] { return page }
         let page = try Self.read(path, as: format)

@@ -5,7 +5,6 @@ package import HTTPWire
 package final class PageText: Sendable {
     /// Names that a page may use besides those for the texts of routes.
     enum Fact: String, CaseIterable {
-        /// The answer's status.
         case status
         case phrase
         /// Why the node answers, as the access log has it.
@@ -20,7 +19,6 @@ package final class PageText: Sendable {
         case value(Template.Value, fallback: [UInt8])
     }
 
-    /// Which clients it is for.
     package let format: AnswerFormat
     package let contentType: String
     private let parts: [Part]
@@ -102,7 +100,6 @@ package struct ErrorFacts {
     /// Empty where the request has none.
     let requestID: String
 
-    /// The facts of an answer.
     package init(status: Int, phrase: String, reason: String = "", time: String, requestID: String = "") {
         self.status = status
         self.phrase = phrase
@@ -128,7 +125,6 @@ package struct NotedValue {
     let bytes: [UInt8]?
     let kind: TemplatePlace.Kind
 
-    /// What a request has for a value.
     package init(value: Template.Value, bytes: [UInt8]?, kind: TemplatePlace.Kind) {
         self.value = value
         self.bytes = bytes

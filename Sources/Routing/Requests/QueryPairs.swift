@@ -62,7 +62,6 @@ package struct QueryPairs {
 ///
 /// A broken escape stays as it is, as in browsers and most frameworks.
 enum QueryText {
-    /// Whether a text has to be decoded.
     static func hasEscapes(_ text: UnsafeRawBufferPointer) -> Bool {
         text.contains { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }
     }

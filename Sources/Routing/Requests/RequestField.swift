@@ -9,7 +9,6 @@ package struct RequestField: Sendable {
     private let name: [UInt8]
     private let known: KnownField
 
-    /// The field of a name, in any case.
     package init(_ name: String) {
         self.name = Array(name.lowercased().utf8)
         self.known = self.name.withUnsafeBytes { KnownField($0) }

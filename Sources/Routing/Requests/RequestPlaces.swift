@@ -14,7 +14,6 @@ struct PlaceBook {
     /// The number of a parameter of the query, by its decoded name.
     mutating func parameter(_ name: [UInt8]) -> Int { Self.number(of: name, in: &self.parameters) }
 
-    /// The number of a field of a form.
     mutating func formField(_ name: String) -> Int { Self.number(of: Array(name.utf8), in: &self.formFields) }
 
     /// The number of a place in a JSON document.

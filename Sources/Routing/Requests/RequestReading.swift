@@ -5,7 +5,6 @@ import HTTPWire
 /// Cookies, query, form and JSON document are each read once, when the first condition asks for them, however many routes there
 /// are. Must not outlive the call that it is made for.
 final class RequestReading {
-    /// An occurrence of a parameter.
     struct Parameter {
         /// The value as it was sent.
         let written: UnsafeRawBufferPointer
@@ -44,7 +43,6 @@ final class RequestReading {
         return self.cookies[place]
     }
 
-    /// All parameters of a name.
     func parameters(_ place: Int, of request: RoutedRequest) -> [Parameter] {
         if self.parameters.isEmpty { self.parameters = self.readQuery(request) }
         return self.parameters[place]
@@ -57,7 +55,6 @@ final class RequestReading {
         return self.formFields[place]
     }
 
-    /// What a JSON document has at a place.
     func value(_ place: Int, in body: UnsafeRawBufferPointer, _ budget: ScanBudget) -> JSONScanner.Finding {
         if self.values.isEmpty {
             self.values = JSONScanner.values(at: self.places.pointers, in: body, within: budget)

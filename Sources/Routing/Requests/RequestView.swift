@@ -10,11 +10,9 @@ package protocol ClientIdentity: AnyObject {
 
 /// A parsed request and who sent it, as conditions, keys and limits look at it; it must not outlive the call that it is made for.
 package struct RequestView {
-    /// The parser that has parsed the head.
     package unowned(unsafe) let parser: HeadParser
     /// The bytes of the head.
     package let bytes: UnsafeRawBufferPointer
-    /// Who sent the request.
     package var client: RequestClient
     /// The identity that the client has proven; nil for one without TLS.
     package unowned(unsafe) let identity: (any ClientIdentity)?

@@ -17,7 +17,6 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
 
 /// The target that the router found, and the route that leads there.
 package struct FoundRoute: BitwiseCopyable {
-    /// Where the request goes.
     package var target: RouteTarget
     /// The route's index among those of the listener; 0 where none matches yet.
     package var place = 0

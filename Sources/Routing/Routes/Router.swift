@@ -116,7 +116,6 @@ package final class Router: Sendable {
 }
 
 extension Route.Match {
-    /// Whether every request matches.
     fileprivate var isUnconditional: Bool {
         self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
             && self.query.isEmpty && self.maps.isEmpty && self.body == nil && self.client == nil

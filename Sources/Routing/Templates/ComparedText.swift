@@ -12,10 +12,8 @@ struct ComparedText {
     /// The places of text that people read, such as a field's value, which stands in no URI as it is.
     private var texts: [Range<Int>] = []
 
-    /// An empty text.
     init() {}
 
-    /// The path of a request.
     init(path: UnsafeRawBufferPointer) {
         if RequestPath.isPlain(path) {
             self.bytes = Array(path)

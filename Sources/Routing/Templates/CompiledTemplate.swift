@@ -10,7 +10,6 @@ package struct CompiledTemplate: Sendable {
 
     private let parts: [Part]
     private let place: TemplatePlace
-    /// Whether the text has the request's ID in it.
     let needsRequestID: Bool
 
     /// The template of a text that goes to a place; nil for one without values, which can be used as it is.
@@ -60,7 +59,6 @@ package struct CompiledTemplate: Sendable {
         }
     }
 
-    /// The text for a request.
     package func text(_ values: TemplateValues) -> String {
         var output: [UInt8] = []
         self.write(values, to: &output)

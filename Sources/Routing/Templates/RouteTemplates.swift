@@ -3,7 +3,6 @@ package import HTTPWire
 
 /// The texts of a route that have values of the request, compiled once; nil for routes without such texts.
 package final class RouteTemplates: Sendable {
-    /// What the route does to one request.
     package struct Written {
         /// Whether the request's values make no valid host, or path: then the request is refused.
         package var isRefused = false
@@ -30,7 +29,6 @@ package final class RouteTemplates: Sendable {
     private let headers: [CompiledTemplate?]
     /// The expression whose groups the texts may name; nil for a route whose path has none.
     private let expression: RegularExpression?
-    /// Whether any text has the request's ID.
     package let needsRequestID: Bool
 
     /// Compiles a route's texts; nil where none has a value, and the query stays.
@@ -181,7 +179,6 @@ struct FieldTemplates: Sendable {
         self.lines.compactMap { if case .template(_, let template) = $0 { template } else { nil } }
     }
 
-    /// The changes for a request.
     func changes(_ values: TemplateValues) -> HeadChanges {
         var written: [UInt8] = []
         for line in self.lines {

@@ -8,7 +8,6 @@ package enum TemplatePlace: Sendable, Equatable {
     case cookie
     /// A header field that holds a URI, such as `Location`.
     case uri
-    /// A path for a backend.
     case path
     /// The query of a URI, where an ampersand would begin another parameter.
     case query
@@ -56,7 +55,6 @@ package enum TemplatePlace: Sendable, Equatable {
         case text
         /// A path as it was sent, whose escapes stay.
         case path
-        /// A query as it was sent.
         case query
         /// A name or a number that needs no escaping anywhere.
         case word

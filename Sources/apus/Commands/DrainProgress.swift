@@ -20,7 +20,6 @@ struct DrainProgress: Equatable {
         self.end = backend.sessionsEnd
     }
 
-    /// Whether there is something to wait for.
     var isWaiting: Bool { self.inFlight > 0 || self.keepsSessions }
 
     /// The line for an operator; `now` is in seconds since 1970.

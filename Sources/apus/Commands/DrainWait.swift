@@ -7,7 +7,6 @@ import Statistics
 /// stay zero for a while before it is believed: several times as long as an override and a count take to reach everyone.
 /// A backend of a pool with sticky cookies has its clients until the pool's deadline.
 struct DrainWait {
-    /// What is to be done.
     enum Outcome: Equatable {
         /// Something is in flight, or was a moment ago.
         case waiting(inFlight: Int)

@@ -11,7 +11,6 @@ struct TopView {
     private let now: Overview
     private let columns: Int
 
-    /// A view of so many columns.
     init(_ now: Overview, columns: Int = TopView.columnsMin) {
         self.now = now
         self.columns = max(columns, Self.columnsMin)

@@ -7,7 +7,6 @@ struct DatagramMetrics: Sendable {
         var datagrams: UInt64 = 0
         var bytes: UInt64 = 0
 
-        /// Counts the datagrams of one slot.
         mutating func count(_ arrival: ReceivedDatagrams) {
             self.datagrams &+= UInt64(arrival.count)
             self.bytes &+= UInt64(arrival.bytes)
@@ -28,17 +27,14 @@ struct DatagramMetrics: Sendable {
     /// Sessions that are over, by ``SessionEnd``; empty before the first.
     private var ends: [UInt64] = []
 
-    /// Counts datagrams that were lost.
     mutating func lose(_ count: Int, _ loss: DatagramLoss) {
         Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.losses, count: DatagramLoss.allCases.count)
     }
 
-    /// Counts a session that is over.
     mutating func countEnd(_ end: SessionEnd) {
         Self.add(1, at: Int(end.rawValue), to: &self.ends, count: SessionEnd.allCases.count)
     }
 
-    /// Adds another loop's counts.
     mutating func merge(_ other: DatagramMetrics) {
         self.requests.merge(other.requests)
         self.answers.merge(other.answers)

@@ -9,7 +9,6 @@ struct NewcomerQueue {
     private(set) unowned(unsafe) var first: DatagramSession?
     private unowned(unsafe) var last: DatagramSession?
 
-    /// Appends a session that is not in the list.
     mutating func append(_ session: DatagramSession) {
         session.isNewcomer = true
         session.newcomerBefore = self.last

@@ -10,11 +10,9 @@ enum SessionEnd: UInt8, CaseIterable, Sendable {
     case replaced
     /// No backend of the pool is usable, or all refused.
     case noBackend
-    /// All backends are at their limits.
     case backendsFull
     /// The node has no descriptor, port or memory for another socket.
     case resourcesExhausted
-    /// The node ended.
     case shutdown
 
     /// The name in metrics and in the access log.

@@ -15,7 +15,6 @@ struct SessionRecord {
     var requests: (datagrams: Int, bytes: UInt64)
     /// From the backend.
     var answers: (datagrams: Int, bytes: UInt64)
-    /// How long it lasted.
     var nanoseconds: UInt64
 }
 

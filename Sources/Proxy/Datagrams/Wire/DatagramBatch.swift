@@ -99,12 +99,10 @@ final class DatagramBatch {
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
     }
 
-    /// Who sent what is in a slot.
     func sender(_ slot: Int) -> SocketName {
         SocketName(self.names + slot * SocketName.size, count: Int(self.headers[slot].message.name_length))
     }
 
-    /// The control messages of a slot's datagrams.
     func remarks(_ slot: Int) -> ControlMessages {
         ControlMessages(
             self.controls + slot * ControlMessages.size,
@@ -122,7 +120,6 @@ final class DatagramBatch {
         UnsafeRawBufferPointer(start: self.bytes + slot * Self.slotSize, count: arrival.bytes)
     }
 
-    /// Makes slots free to receive into.
     func makeReady(_ slots: Range<Int>) {
         for slot in slots {
             self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(Self.slotSize))

@@ -5,7 +5,6 @@ struct LocalAddress: Hashable, BitwiseCopyable {
     private var first: UInt64 = 0
     private var second: UInt64 = 0
 
-    /// No address in particular.
     init() {}
 
     /// The address of 4 or 16 bytes.

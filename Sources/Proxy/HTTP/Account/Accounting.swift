@@ -7,7 +7,6 @@ import Tracing
 
 /// The phase "account": counts exchanges in metrics, and writes them to the access log.
 enum Accounting {
-    /// The beginning of an exchange's line in the access log.
     static func beginLine(of exchange: Exchange, in log: LoopAccessLog) -> ByteBuffer {
         let connection = exchange.connection
         var line = exchange.worker.buffers.take()
@@ -77,7 +76,6 @@ enum Accounting {
         worker.buffers.giveBack(line)
     }
 
-    /// Counts an exchange that is over.
     static func count(_ exchange: Exchange, _ reason: AnswerReason?, _ fault: AnswerFault?, now: UInt64) {
         let listener = exchange.connection.listener
         guard let own = exchange.pool else {

@@ -13,7 +13,6 @@ enum AnswerReader {
 
     /// What a backend's bytes have brought.
     enum Outcome: ~Copyable {
-        /// More is to come.
         case goesOn
         /// The answer is complete, and all of it was sent.
         case complete

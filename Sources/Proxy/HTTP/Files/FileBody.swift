@@ -24,7 +24,6 @@ final class FileBody: @unchecked Sendable {
     /// Whose answer it is; nil before that begins.
     private var exchange: Exchange?
 
-    /// A part of a file.
     init(_ file: OpenFile, _ part: Range<Int>) {
         self.file = file
         self.rest = part

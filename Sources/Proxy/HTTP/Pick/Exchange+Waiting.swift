@@ -159,7 +159,6 @@ extension Exchange {
         self.awaitsReturn ? self.extras?.awaited?.reason ?? .noBackend : .queueTimeout
     }
 
-    /// Waits no longer.
     func leaveQueue() {
         if self.awaitsReturn { self.pool?.returnWatch?.remove(self) } else { self.pool?.dequeue(self) }
     }

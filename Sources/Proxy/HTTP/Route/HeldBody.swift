@@ -8,7 +8,6 @@ import Routing
 ///
 /// The bytes of the body stay with the connection and go to the backend as they came, once it is known which.
 struct HeldBody {
-    /// The state of the body.
     enum Progress: Equatable {
         case needsMore
         case complete
@@ -37,7 +36,6 @@ struct HeldBody {
     /// Bytes on the wire that were read so far.
     private(set) var scannedBytes = 0
 
-    /// `framing`: The request's.
     init(head: ByteBuffer, headLimits: HeadLimits, framing: RequestFraming, limit: Int, routingCost: Int64) {
         self.head = head
         self.headLimits = headLimits

@@ -42,7 +42,6 @@ enum RouteFinder {
 enum PathSpelling {
     /// Without segments `.` and `..`.
     case resolved
-    /// With one slash where there were several.
     case withOneSlash
 
     /// Writes the path, which is no longer than the client's, and returns its length; nil where there is none.
@@ -56,7 +55,6 @@ enum PathSpelling {
 
 /// What earlier phases, and earlier searches for the route, have found out about a request.
 struct RouteSearch {
-    /// What is known of the request's body.
     let body: RequestBodyView
     /// What the search has cost before; see ``ScanBudget/used``.
     var cost: Int64 = 0

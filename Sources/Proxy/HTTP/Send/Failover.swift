@@ -158,7 +158,6 @@ enum Failover {
 
     // MARK: Final failures
 
-    /// The backend has failed and there is no retry.
     static func backendFailed(_ exchange: Exchange, _ reason: AnswerReason) -> Step {
         if exchange.attempt != nil, let backend = exchange.backend {
             exchange.pool?.recordFailure(BackendFailure(reason), backend: backend, of: exchange.requestMark)

@@ -22,7 +22,6 @@ final class UnwantedAnswer {
         if let length = self.body.announcedLength, length > Self.sizeMax { return nil }
     }
 
-    /// Whether all of it was read.
     var isComplete: Bool { self.body.isComplete }
 
     /// Reads on; false when it goes on for too long, is broken, or something else follows.

@@ -19,9 +19,7 @@ final class CompressedBody {
     private var isHeldBack = false
     /// Whether the backend has ended its connection, which may be the only sign that the body is complete.
     private var isInputOver = false
-    /// Whether the end was written.
     private(set) var isWritten = false
-    /// Whether it is in the lane's queue.
     var isQueued = false
 
     /// A body in the coding that its client wants; nil where the event loop compresses too much already.
