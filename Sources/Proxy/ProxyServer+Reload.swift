@@ -88,7 +88,7 @@ extension ProxyServer {
             state.listeners = plan.kept
         }
         self.maps.keep(configuration)
-        for listener in plan.kept { listener.places.adopt(listener.configured) }
+        for listener in plan.kept { listener.slots.adopt(listener.configured) }
         let failure = await self.open(plan.fresh)
         for listener in plan.removed {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
@@ -157,7 +157,7 @@ extension ProxyServer {
                         listener,
                         fallbackHost: host,
                         tls: tls,
-                        limits: self.limits(open.places),
+                        limits: self.limits(open.slots),
                         loopIdentity: self.loopIdentity
                     )
                     open.tls = tls

@@ -42,9 +42,9 @@ package final class ProxyServer: Sendable {
     /// The node's identity in ``LoopMark``: a random one, since names may be the same elsewhere.
     let loopIdentity = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     /// The limit on all requests; nil for none.
-    let requests: Places?
+    let requests: Slots?
     /// The limit on all client connections.
-    let clients: Places
+    let clients: Slots
     /// What that limit depends on.
     let room: NIOLockedValueBox<Room>
     let stickyKeys: StickyKeys
@@ -167,13 +167,13 @@ package final class ProxyServer: Sendable {
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
             maker.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
         }
-        self.requests = configuration.node.maxRequests.map { Places(limit: $0) }
+        self.requests = configuration.node.maxRequests.map { Slots(limit: $0) }
         let room = Self.room(configuration.node, loops: workers.count)
         self.room = NIOLockedValueBox(room)
-        let clients = Places(limit: room.ceiling.value)
+        let clients = Slots(limit: room.ceiling.value)
         self.clients = clients
         for worker in workers {
-            worker.clients.places = clients
+            worker.clients.slots = clients
             worker.spans.exporter = self.spans
             worker.meet(workers)
             worker.apply(supervisors.map { ($0.shared, $0.snapshot) })

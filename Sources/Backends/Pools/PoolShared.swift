@@ -25,9 +25,9 @@ package final class PoolShared: Sendable {
     /// Whether there is a usable backend, or the first results of all of them.
     package var canServe: Bool { self.states.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
     /// The limit on requests in flight; nil in a pool without a limit of its own.
-    package let places: Places?
+    package let slots: Slots?
     /// The limit on requests that have reached a second backend.
-    package let retries: Places
+    package let retries: Slots
     package let outage: Outage
     private let isClustered: Bool
     private let connectFailures: ConnectFailures
@@ -68,12 +68,12 @@ package final class PoolShared: Sendable {
         self.settings = PoolSettings(pool)
         // The configuration has no expression that cannot be compiled.
         self.expectedBody = try? ExpectedBody(pool.healthCheck)
-        self.retries = Places(limit: pool.retries?.limit)
+        self.retries = Slots(limit: pool.retries?.limit)
         self.outage = previous?.outage ?? Outage()
-        self.places = pool.maxConnections.map { limit in
-            let places = previous?.places ?? Places()
-            places.setLimit(limit)
-            return places
+        self.slots = pool.maxConnections.map { limit in
+            let slots = previous?.slots ?? Slots()
+            slots.setLimit(limit)
+            return slots
         }
         self.stickyKeys = stickyKeys
         let roster = PoolRoster(

@@ -138,20 +138,20 @@ extension PoolSupervisor {
 extension PoolSupervisor {
     /// Works out this node's part of the limit again, from what members have reported.
     func shareLimit() {
-        guard let places = self.shared.places, let max = self.shared.pool.maxConnections else { return }
+        guard let slots = self.shared.slots, let max = self.shared.pool.maxConnections else { return }
         let limit = self.ownLimit.limit(
             max: max,
             others: self.othersInFlight.values.reduce(0) { $0 + $1.reduce(0, +) },
             nodes: Set(self.checkingMembers).union([self.surroundings.nodeName]).count,
             isKnown: !self.othersInFlight.isEmpty
         )
-        if places.setLimit(limit) { self.loops.offerRoom() }
+        if slots.setLimit(limit) { self.loops.offerRoom() }
     }
 
     /// The members are being sent what is in flight here now.
     func publishLimit() {
-        guard let places = self.shared.places else { return }
-        self.ownLimit.publish(places.count)
+        guard let slots = self.shared.slots else { return }
+        self.ownLimit.publish(slots.count)
         self.shareLimit()
     }
 }

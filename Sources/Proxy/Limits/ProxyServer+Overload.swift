@@ -27,9 +27,9 @@ extension ProxyServer {
     }
 
     /// The limits and caches that a listener shares with the others.
-    func limits(_ places: ListenerPlaces) -> ListenerSettings.Limits {
+    func limits(_ slots: ListenerSlots) -> ListenerSettings.Limits {
         ListenerSettings.Limits(
-            places: places,
+            slots: slots,
             requests: self.requests,
             buckets: self.buckets,
             clients: self.clientCounts,

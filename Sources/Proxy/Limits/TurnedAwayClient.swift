@@ -92,7 +92,7 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
 /// The client connections that the node takes, as one event loop sees them.
 struct ClientRoom {
     /// The limit on client connections, common to all event loops.
-    var places = Places()
+    var slots = Slots()
     var turnedAway = 0
     /// Clients that were turned away so far.
     var turnedAwayTotal: UInt64 = 0
@@ -100,10 +100,10 @@ struct ClientRoom {
 
 extension Worker {
     /// Whether one more client may come.
-    var hasRoomForClient: Bool { self.clients.places.hasRoom }
+    var hasRoomForClient: Bool { self.clients.slots.hasRoom }
 
     /// Whether one more may be turned away with an answer; beyond that its connection is closed at once.
-    var canAnswerTurnedAway: Bool { self.clients.turnedAway < max(4, self.clients.places.most / self.loopCount / 8) }
+    var canAnswerTurnedAway: Bool { self.clients.turnedAway < max(4, self.clients.slots.most / self.loopCount / 8) }
 
     /// Counts a client for which there is no room.
     func countTurnedAway(by listener: LoopListener) {

@@ -20,19 +20,19 @@ final class InheritedAcceptor: ConnectionAcceptor {
     private final class Connections: Sendable {
         let entrances: [Entrance]
         let shared: SharedAccepting
-        let places: ClientPlaces
+        let slots: ConnectionSlots
         let pending = Atomic(0)
         private let next = Atomic(0)
 
-        init(entrances: [Entrance], shared: SharedAccepting, places: ClientPlaces) {
+        init(entrances: [Entrance], shared: SharedAccepting, slots: ConnectionSlots) {
             self.entrances = entrances
             self.shared = shared
-            self.places = places
+            self.slots = slots
         }
 
         /// Whether one more connection may be accepted.
         var hasRoom: Bool {
-            self.pending.load(ordering: .relaxed) < InheritedAcceptor.pendingMax && self.places.room > 0
+            self.pending.load(ordering: .relaxed) < InheritedAcceptor.pendingMax && self.slots.room > 0
         }
 
         /// Hands a connection to the next event loop in turn.
@@ -40,8 +40,8 @@ final class InheritedAcceptor: ConnectionAcceptor {
             let number = self.next.wrappingAdd(1, ordering: .relaxed).oldValue
             self.shared.connectionOpened()
             self.pending.wrappingAdd(1, ordering: .relaxed)
-            let isCounted = self.places.isLimited
-            if isCounted { self.places.enter() }
+            let isCounted = self.slots.isLimited
+            if isCounted { self.slots.enter() }
             self.entrances[number % self.entrances.count].take(
                 AcceptedSocket(descriptor),
                 whenArrived: { self.pending.wrappingSubtract(1, ordering: .relaxed) },
@@ -51,7 +51,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
 
         private func closed(isCounted: Bool) {
             self.shared.connectionClosed()
-            if isCounted { self.places.leave() }
+            if isCounted { self.slots.leave() }
         }
     }
 
@@ -66,7 +66,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
     /// - Parameters:
     ///   - socket: A socket that was inherited.
     ///   - entrances: The listener on all event loops.
-    ///   - places: The limit on the listener's connections.
+    ///   - slots: The limit on the listener's connections.
     ///   - shared: Whether this instance takes part, and what is counted.
     ///   - alarm: Logs failures.
     /// - Returns: The acceptor.
@@ -74,11 +74,11 @@ final class InheritedAcceptor: ConnectionAcceptor {
     static func start(
         _ socket: ListeningSocket,
         entrances: [Entrance],
-        places: ClientPlaces,
+        slots: ConnectionSlots,
         shared: SharedAccepting,
         alarm: AcceptAlarm
     ) throws -> InheritedAcceptor {
-        let connections = Connections(entrances: entrances, shared: shared, places: places)
+        let connections = Connections(entrances: entrances, shared: shared, slots: slots)
         let acceptor = InheritedAcceptor(connections: connections, shared: shared)
         var hooks = SharedAcceptor.Hooks { connections.take($0) }
         hooks.takesPart = { shared.takesPart(at: NIODeadline.now().uptimeNanoseconds) }

@@ -54,7 +54,7 @@ struct ListenerSettings: Sendable {
     /// Parameters of queries that have tokens on some route, which logs do not get; nil for none.
     let tokenParameters: Set<[UInt8]>?
     /// The limits on connections and requests.
-    let places: ListenerPlaces
+    let slots: ListenerSlots
     /// Answers the challenges of certificate authorities before any route does; nil where none come.
     let challenges: ChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
@@ -114,9 +114,9 @@ struct ListenerSettings: Sendable {
     /// The counters and caches that a listener works with.
     struct Limits {
         /// The listener's own limits.
-        var places: ListenerPlaces
+        var slots: ListenerSlots
         /// The limit on all requests of the node; nil for none.
-        var requests: Places?
+        var requests: Slots?
         /// The node's token buckets for rate limits.
         var buckets: BucketTable
         /// How many connections each client has, for limits on that.
@@ -148,14 +148,14 @@ struct ListenerSettings: Sendable {
         self.name = listener.name
         self.loopMark = FixedText(LoopMark.place(node: loopIdentity, listener: listener.name))
         self.via = listener.via.map { ViaField($0) }
-        let limits = limits ?? Limits(places: ListenerPlaces(listener), buckets: BucketTable(sets: 1))
-        self.places = limits.places
+        let limits = limits ?? Limits(slots: ListenerSlots(listener), buckets: BucketTable(sets: 1))
+        self.slots = limits.slots
         let maker = RateLimiterMaker(listener: listener.name, table: limits.buckets, clients: limits.clients)
         self.arrivalLimits = ArrivalLimits(listener, maker: maker)
         self.challenges = ChallengeResponder(limits.issued, listener: listener)
         self.gate = RequestGate(
             limits: maker.limits(listener.rateLimit, listener.clientLimit),
-            places: [listener.maxRequests.map { _ in limits.places.requests }, limits.requests].compactMap(\.self)
+            slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
         )
         self.traces = TraceSettings(listener)
         self.maps = limits.maps

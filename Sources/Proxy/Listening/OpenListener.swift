@@ -19,7 +19,7 @@ struct OpenListener: Sendable {
     /// What its connections use for TLS; shared by all sockets of one listener.
     var tls: ListenerTLS?
     /// The limits on its connections and requests; shared by all sockets of one listener as well.
-    var places: ListenerPlaces
+    var slots: ListenerSlots
     /// Accepts its connections; nil once it was told to stop.
     var acceptor: (any ConnectionAcceptor)?
 }
@@ -39,13 +39,13 @@ extension ProxyServer {
     func bind(_ listener: Listener, beside leaving: LeavingSockets = LeavingSockets()) throws -> [BoundListener] {
         var bound: [BoundListener] = []
         let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued) }
-        let places = ListenerPlaces(listener)
+        let slots = ListenerSlots(listener)
         let isUDP = listener.sessions != nil
         let kind: InheritedSocket.Kind = isUDP ? .datagram : .stream
         do {
             for inherited in self.inherited where inherited.isFor(listener) {
                 bound.append(
-                    try self.settle(listener, tls: tls, places: places, on: try ListeningSocket.adopt(inherited))
+                    try self.settle(listener, tls: tls, slots: slots, on: try ListeningSocket.adopt(inherited))
                 )
             }
             if bound.isEmpty {
@@ -57,7 +57,7 @@ extension ProxyServer {
                     )
                 }
                 let socket = isUDP ? try DatagramSocket.reserve(address) : try leaving.open(address)
-                bound.append(try self.settle(listener, tls: tls, places: places, on: socket))
+                bound.append(try self.settle(listener, tls: tls, slots: slots, on: socket))
             }
         } catch {
             for one in bound { one.socket.close() }
@@ -71,7 +71,7 @@ extension ProxyServer {
     private func settle(
         _ listener: Listener,
         tls: ListenerTLS?,
-        places: ListenerPlaces,
+        slots: ListenerSlots,
         on socket: ListeningSocket
     ) throws -> BoundListener {
         do {
@@ -80,7 +80,7 @@ extension ProxyServer {
                 listener,
                 fallbackHost: host,
                 tls: tls,
-                limits: self.limits(places),
+                limits: self.limits(slots),
                 loopIdentity: self.loopIdentity
             )
             return BoundListener(listener: listener, socket: socket, settings: settings)
@@ -106,7 +106,7 @@ extension ProxyServer {
                 isInherited: bound.socket.isInherited,
                 address: bound.socket.localAddress,
                 tls: bound.settings.tls,
-                places: bound.settings.places,
+                slots: bound.settings.slots,
                 acceptor: acceptor
             )
         } catch {
@@ -136,7 +136,7 @@ extension ProxyServer {
             return try InheritedAcceptor.start(
                 bound.socket,
                 entrances: entrances,
-                places: bound.settings.places.connections,
+                slots: bound.settings.slots.connections,
                 shared: self.cluster.accepting,
                 alarm: alarm
             )

@@ -88,15 +88,15 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     /// Takes connections as long as there are any, and room for them.
     private func accept(atMost count: Int) {
-        let places = self.listener.settings.places.connections
+        let slots = self.listener.settings.slots.connections
         for _ in 0..<count where !self.isBroken {
-            guard places.room > 0 else {
-                self.waitForRoom(in: places)
+            guard slots.room > 0 else {
+                self.waitForRoom(in: slots)
                 return
             }
             do throws(IOError) {
                 guard let connection = try StreamSocket.accept(from: self.socket.descriptor) else { return }
-                self.take(connection, of: places)
+                self.take(connection, of: slots)
             } catch {
                 self.failed(error)
                 if !self.isWatching { return }
@@ -104,11 +104,11 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         }
     }
 
-    private func take(_ connection: AcceptedSocket, of places: ClientPlaces) {
+    private func take(_ connection: AcceptedSocket, of slots: ConnectionSlots) {
         var whenClosed: (@Sendable () -> Void)?
-        if places.isLimited {
-            places.enter()
-            whenClosed = { places.leave() }
+        if slots.isLimited {
+            slots.enter()
+            whenClosed = { slots.leave() }
         }
         self.entrances[self.next].take(connection, whenClosed: whenClosed)
         self.next = (self.next + 1) % self.entrances.count
@@ -132,9 +132,9 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     }
 
     /// Lets the kernel keep connections until one of the listener's has ended.
-    private func waitForRoom(in places: ClientPlaces) {
+    private func waitForRoom(in slots: ConnectionSlots) {
         self.unwatch()
-        places.whenRoom { self.loop.execute { self.watchAgain() } }
+        slots.whenRoom { self.loop.execute { self.watchAgain() } }
     }
 
     private func watch() -> Bool {

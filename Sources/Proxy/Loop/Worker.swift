@@ -62,7 +62,7 @@ final class Worker: @unchecked Sendable {
     /// Connections to backends that are kept for a moment beyond the number that their pools keep.
     var extraConnections = 0
     /// Whether there may be one more of those: they take descriptors, of which clients need enough.
-    var mayKeepExtra: Bool { self.extraConnections < self.clients.places.room / self.loopCount }
+    var mayKeepExtra: Bool { self.extraConnections < self.clients.slots.room / self.loopCount }
     /// Bytes of requests that are held: bodies that decide on routes, and copies for mirrors.
     var heldBytes = 0 { didSet { self.held.change(by: self.heldBytes - oldValue) } }
     /// The same of all event loops together.
@@ -288,12 +288,12 @@ final class Worker: @unchecked Sendable {
 
     private func connectionOpened() {
         self.connectionCount += 1
-        self.clients.places.takeAnyway()
+        self.clients.slots.acquireAnyway()
     }
 
     private func connectionClosed() {
         self.connectionCount -= 1
-        self.clients.places.giveBack()
+        self.clients.slots.release()
     }
 
     /// From now on each response ends its connection.

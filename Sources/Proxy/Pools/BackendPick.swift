@@ -29,7 +29,7 @@ struct TriedBackends {
     func contains(_ backend: LoopBackend) -> Bool { self.backends.contains { $0 === backend } }
 
     /// The same by the indices that the backends have now, as picks need them; backends that have left the pool are left out.
-    var places: Tried {
+    var indices: Tried {
         var tried = Tried()
         for backend in self.backends { if let place = backend.place { tried.insert(place) } }
         return tried

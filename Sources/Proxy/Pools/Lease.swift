@@ -32,8 +32,8 @@ struct Lease: ~Copyable {
 extension LoopPool {
     /// Moves one request from the limit of the pool before a reload to this one's; either pool may have none.
     fileprivate func takeOver(from old: LoopPool) {
-        guard self.shared.places !== old.shared.places else { return }
-        old.shared.places?.giveBack()
-        self.shared.places?.takeAnyway()
+        guard self.shared.slots !== old.shared.slots else { return }
+        old.shared.slots?.release()
+        self.shared.slots?.acquireAnyway()
     }
 }

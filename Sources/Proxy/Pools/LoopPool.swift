@@ -242,13 +242,13 @@ final class LoopPool: @unchecked Sendable {
 
     /// Chooses a backend and counts the request as in flight there.
     func acquire(key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
-        guard self.takePlace() else { return .full }
-        let pick = self.snapshot.table.acquire(key: key, random: &self.worker.random, tried: tried.places)
+        guard self.acquireSlot() else { return .full }
+        let pick = self.snapshot.table.acquire(key: key, random: &self.worker.random, tried: tried.indices)
         return self.lease(pick, now: now)
     }
 
     /// Takes a slot in the pool's own limit, which each request needs besides its backend's; false when waiting may help.
-    func takePlace() -> Bool { self.shared.places?.take() ?? true }
+    func acquireSlot() -> Bool { self.shared.slots?.acquire() ?? true }
 
     /// Turns a pick of the present table into a lease; a slot in the pool's own limit was taken before.
     func lease(_ pick: Pick, now: UInt64) -> BackendPick {
@@ -256,10 +256,10 @@ final class LoopPool: @unchecked Sendable {
         case .backend(let place):
             return .backend(Lease(self.backends[place], of: self, now: now))
         case .full:
-            self.shared.places?.giveBack()
+            self.shared.slots?.release()
             return .full
         case .none:
-            self.shared.places?.giveBack()
+            self.shared.slots?.release()
             if self.roster.isIncomplete { self.shared.seek(now: now) }
             return .none
         }
@@ -274,7 +274,7 @@ final class LoopPool: @unchecked Sendable {
         } else {
             load.decrement()
         }
-        self.shared.places?.giveBack()
+        self.shared.slots?.release()
         self.roomCame()
     }
 

@@ -61,7 +61,7 @@ extension StreamConnection {
     private func meet(_ connection: Connection, tls: ClientTLS?) {
         self.client = StreamSide(.client, of: self, on: connection, tls: tls)
         self.worker.streams.append(self)
-        self.worker.clients.places.takeAnyway()
+        self.worker.clients.slots.acquireAnyway()
         self.listener.metrics.connections += 1
         self.listener.metrics.accepted &+= 1
         self.record.started = NIODeadline.now().uptimeNanoseconds

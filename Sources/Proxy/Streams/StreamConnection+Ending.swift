@@ -161,7 +161,7 @@ extension StreamConnection {
         if let tls = self.clientTLS { self.listener.handshakes.remove(tls) }
         self.helloHandler = nil
         self.worker.streams.remove(self)
-        self.worker.clients.places.giveBack()
+        self.worker.clients.slots.release()
         self.counted?.leave()
         if self.isInFlight { self.worker.exchangeCount -= 1 }
         if let reason = self.record.reason {

@@ -79,17 +79,17 @@ import Testing
         let members = try self.members("own", "b")
         side.setPools([supervisor])
         side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
-        let places = try #require(supervisor.shared.places)
+        let slots = try #require(supervisor.shared.slots)
         func free() -> Int {
-            let taken = (0..<200).prefix { _ in places.take() }.count
-            for _ in 0..<taken { places.giveBack() }
+            let taken = (0..<200).prefix { _ in slots.acquire() }.count
+            for _ in 0..<taken { slots.release() }
             return taken
         }
         _ = supervisor.publishLoad(at: .seconds(1))
         side.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(1))
         #expect(free() == 50)
         side.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(4))
-        for _ in 0..<40 { _ = places.take() }
+        for _ in 0..<40 { _ = slots.acquire() }
         for second in 4...5 { _ = supervisor.publishLoad(at: .seconds(second)) }
         // What it has, and half of the rest.
         #expect(free() == 30)
@@ -107,8 +107,8 @@ import Testing
         after.receiveReports(to: before)
         #expect(after.inFlightElsewhere(0) == 40)
         #expect(after.inFlightElsewhere(1) == 0)
-        let places = try #require(after.shared.places)
+        let slots = try #require(after.shared.slots)
         // Half of what is left.
-        #expect((0..<200).prefix { _ in places.take() }.count == 31)
+        #expect((0..<200).prefix { _ in slots.acquire() }.count == 31)
     }
 }

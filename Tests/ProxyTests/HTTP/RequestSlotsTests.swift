@@ -7,7 +7,7 @@ import Testing
 struct RequestSlotsTests {
     @Test("the slot for retries is released before the others, and each of them once")
     func eachIsReleasedOnce() {
-        let (requests, retries) = (Places(limit: 1), Places(limit: 1))
+        let (requests, retries) = (Slots(limit: 1), Slots(limit: 1))
         var admitted = RequestSlots()
         let isAdmitted = admitted.acquire(from: requests)
         var slots = RequestSlots()

@@ -115,12 +115,12 @@ final class Stage {
     private func open(_ configuration: Configuration) throws {
         try self.server.maps.read(configuration)
         for listener in configuration.listeners {
-            let places = ListenerPlaces(listener)
+            let slots = ListenerSlots(listener)
             let settings = try ListenerSettings(
                 listener,
                 fallbackHost: "127.0.0.1:80",
                 tls: nil,
-                limits: self.server.limits(places),
+                limits: self.server.limits(slots),
                 loopIdentity: self.server.loopIdentity
             )
             self.worker.add(LoopListener(settings))
@@ -129,7 +129,7 @@ final class Stage {
                 configured: listener,
                 isInherited: false,
                 address: try SocketAddress(ipAddress: "127.0.0.1", port: 80),
-                places: places,
+                slots: slots,
                 acceptor: Acceptor()
             )
             self.server.state.withLockedValue { $0.listeners.append(open) }

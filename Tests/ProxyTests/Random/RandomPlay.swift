@@ -224,13 +224,13 @@ struct RandomPlay {
         expectNone(worker.exchangeCount, "exchanges")
         expectNone(worker.heldBytes, "held bytes")
         expectNone(worker.connectionCount, "client connections")
-        expectNone(self.stage.server.clients.count, "places of clients")
-        expectNone(self.stage.server.requests?.count ?? 0, "places of requests")
+        expectNone(self.stage.server.clients.count, "slots of clients")
+        expectNone(self.stage.server.requests?.count ?? 0, "slots of requests")
         expectNone(self.stage.server.clientCounts.clientCount, "clients with connections that are counted")
         for pool in self.pools {
             let name = pool.settings.name
             expectNone(pool.roster.backends.reduce(0) { $0 + abs($1.load.inFlight) }, "requests in flight in \(name)")
-            expectNone(pool.places?.count ?? 0, "places of \(name)")
+            expectNone(pool.slots?.count ?? 0, "slots of \(name)")
             expectNone(pool.waiting, "requests that wait for \(name)")
         }
         for pool in worker.pools where pool.metrics.mirrors > 0 && !self.mirrors.contains(pool.settings.name) {

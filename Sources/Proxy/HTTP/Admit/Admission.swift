@@ -26,8 +26,8 @@ enum Admission {
         now: UInt64
     ) -> Verdict {
         var verdict = self.ask(gate.limits, about: request, awaiting: names, isFront: isFront, now: now)
-        for places in gate.places where verdict.refusal == nil {
-            if !verdict.slots.acquire(from: places) { verdict.refusal = Refusal(.requestLimit) }
+        for slots in gate.slots where verdict.refusal == nil {
+            if !verdict.slots.acquire(from: slots) { verdict.refusal = Refusal(.requestLimit) }
         }
         return verdict
     }

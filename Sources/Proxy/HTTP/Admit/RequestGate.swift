@@ -6,24 +6,24 @@ import Routing
 final class RequestGate: Sendable {
     let limits: [RequestLimit]
     /// The limits on requests under way: the listener's, and the node's.
-    let places: [Places]
+    let slots: [Slots]
 
     /// Nil when there is no limit.
-    init?(limits: [RequestLimit], places: [Places]) {
-        guard !limits.isEmpty || !places.isEmpty else { return nil }
+    init?(limits: [RequestLimit], slots: [Slots]) {
+        guard !limits.isEmpty || !slots.isEmpty else { return nil }
         self.limits = limits
-        self.places = places
+        self.slots = slots
     }
 }
 
 /// A listener's limits on connections and requests at a time, over all event loops and sockets, and across reloads.
-final class ListenerPlaces: Sendable {
-    let connections: ClientPlaces
-    let requests: Places
+final class ListenerSlots: Sendable {
+    let connections: ConnectionSlots
+    let requests: Slots
 
     init(_ listener: Listener) {
-        self.connections = ClientPlaces(limit: listener.maxConnections)
-        self.requests = Places(limit: listener.maxRequests)
+        self.connections = ConnectionSlots(limit: listener.maxConnections)
+        self.requests = Slots(limit: listener.maxRequests)
     }
 
     /// Adopts the limits of a new configuration.

@@ -3,17 +3,17 @@ import Routing
 
 /// The slots that a request has in limits until its end: the phase "admit" acquires them, and a retry may need one more.
 struct RequestSlots {
-    private var places: [Places] = []
+    private var limits: [Slots] = []
     private var client: CountedConnection?
     /// Where several limits count a client; the first is kept without an array.
     private var moreClients: [CountedConnection] = []
 
-    var isEmpty: Bool { self.places.isEmpty && self.client == nil }
+    var isEmpty: Bool { self.limits.isEmpty && self.client == nil }
 
     /// Acquires a slot in a limit; false when there is none.
-    mutating func acquire(from places: Places) -> Bool {
-        guard places.take() else { return false }
-        self.places.append(places)
+    mutating func acquire(from slots: Slots) -> Bool {
+        guard slots.acquire() else { return false }
+        self.limits.append(slots)
         return true
     }
 
@@ -24,22 +24,22 @@ struct RequestSlots {
 
     /// Adds those that another limit has given.
     mutating func add(_ others: RequestSlots) {
-        if self.places.isEmpty { self.places = others.places } else { self.places += others.places }
+        if self.limits.isEmpty { self.limits = others.limits } else { self.limits += others.limits }
         if let client = others.client { self.add(client) }
         for client in others.moreClients { self.add(client) }
     }
 
     /// Whether one of them is in this limit.
-    func include(_ places: Places) -> Bool { self.places.contains { $0 === places } }
+    func include(_ slots: Slots) -> Bool { self.limits.contains { $0 === slots } }
 
     /// Releases the slot in a limit, if there is one.
-    mutating func release(_ places: Places) {
-        guard let index = self.places.firstIndex(where: { $0 === places }) else { return }
-        self.places.remove(at: index).giveBack()
+    mutating func release(_ slots: Slots) {
+        guard let index = self.limits.firstIndex(where: { $0 === slots }) else { return }
+        self.limits.remove(at: index).release()
     }
 
     func releaseAll() {
-        for places in self.places { places.giveBack() }
+        for slots in self.limits { slots.release() }
         self.client?.leave()
         for client in self.moreClients { client.leave() }
     }

@@ -28,10 +28,10 @@ enum Retrying {
     static func acquire(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
         guard self.plan(for: exchange, pool) != nil else { return true }
         let extras = exchange.useExtras()
-        let places = pool.shared.retries
+        let slots = pool.shared.retries
         // One slot in the limit lasts for all retries of a request.
-        let isHeld = extras.slots.include(places)
-        guard isHeld || places.hasRoom, pool.retryBudget.take(now: now), isHeld || extras.slots.acquire(from: places)
+        let isHeld = extras.slots.include(slots)
+        guard isHeld || slots.hasRoom, pool.retryBudget.take(now: now), isHeld || extras.slots.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1
             return false
@@ -99,7 +99,7 @@ enum Retrying {
         guard exchange.machine.canLeave, let backend = exchange.backend, exchange.tried.insert(backend) else {
             return nil
         }
-        if pool.present.table.hasOther(than: exchange.tried.places), self.acquire(for: exchange, pool: pool, now: now),
+        if pool.present.table.hasOther(than: exchange.tried.indices), self.acquire(for: exchange, pool: pool, now: now),
             case .backend(let other) = exchange.acquire(from: pool, now: now)
         {
             return other

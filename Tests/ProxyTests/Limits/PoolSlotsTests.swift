@@ -9,7 +9,7 @@ import Testing
 @testable import Proxy
 
 /// A `max_connections` of the pool itself.
-@Suite struct PoolPlacesTests {
+@Suite struct PoolSlotsTests {
     /// How often waiting requests were told to look.
     private final class Offers {
         var count = 0
@@ -90,16 +90,16 @@ import Testing
         for backend in pool.backends { tried.insert(backend) }
         #expect(self.find(pool, tried: tried) == "none")
         #expect(self.find(pool, at: pool.backends[1], tried: tried) == "none")
-        #expect(supervisor.shared.places?.count == 0)
+        #expect(supervisor.shared.slots?.count == 0)
     }
 
     @Test func members_leave_room_for_what_others_have() throws {
         let offers = Offers()
         let supervisor = try self.supervisor("max_connections: 10", offers: offers)
-        let places = try #require(supervisor.shared.places)
+        let slots = try #require(supervisor.shared.slots)
         func free() -> Int {
-            let taken = (0..<20).prefix { _ in places.take() }.count
-            for _ in 0..<taken { places.giveBack() }
+            let taken = (0..<20).prefix { _ in slots.acquire() }.count
+            for _ in 0..<taken { slots.release() }
             return taken
         }
         supervisor.checkingMembers = ["own", "b"]

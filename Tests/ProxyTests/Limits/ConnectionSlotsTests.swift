@@ -3,7 +3,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct ClientPlacesTests {
+@Suite struct ConnectionSlotsTests {
     /// How often somebody was told of room.
     private final class Told: Sendable {
         let count = Atomic<Int>(0)
@@ -12,33 +12,33 @@ import Testing
     }
 
     @Test func whoever_waits_is_told_once_when_one_leaves() {
-        let places = ClientPlaces(limit: 1)
+        let slots = ConnectionSlots(limit: 1)
         let told = Told()
-        #expect(places.isLimited && places.room == 1)
-        places.enter()
-        places.whenRoom { told.tell() }
-        #expect(places.room == 0 && told.now == 0)
-        places.leave()
+        #expect(slots.isLimited && slots.room == 1)
+        slots.enter()
+        slots.whenRoom { told.tell() }
+        #expect(slots.room == 0 && told.now == 0)
+        slots.leave()
         #expect(told.now == 1)
-        places.enter()
-        places.leave()
+        slots.enter()
+        slots.leave()
         #expect(told.now == 1)
     }
 
     @Test func there_may_be_room_already() {
-        let places = ClientPlaces(limit: 1)
+        let slots = ConnectionSlots(limit: 1)
         let told = Told()
-        places.whenRoom { told.tell() }
+        slots.whenRoom { told.tell() }
         #expect(told.now == 1)
     }
 
     @Test func a_higher_limit_makes_room_and_none_counts_nobody() {
-        let places = ClientPlaces(limit: 1)
+        let slots = ConnectionSlots(limit: 1)
         let told = Told()
-        for _ in 0..<3 { places.enter() }
-        #expect(places.room == 0)
-        places.whenRoom { told.tell() }
-        places.setLimit(nil)
-        #expect(told.now == 1 && !places.isLimited && places.room > 1_000)
+        for _ in 0..<3 { slots.enter() }
+        #expect(slots.room == 0)
+        slots.whenRoom { told.tell() }
+        slots.setLimit(nil)
+        #expect(told.now == 1 && !slots.isLimited && slots.room > 1_000)
     }
 }

@@ -1,39 +1,37 @@
 package import Synchronization
 
 /// A limit on something that many take at a time, such as connections, over all event loops.
-///
-/// Each unit of the limit is called a place here, and a slot elsewhere: it is taken, and given back later.
-package final class Places: Sendable {
+package final class Slots: Sendable {
     @usableFromInline
     let taken = Atomic<Int>(0)
     @usableFromInline
     let limit: Atomic<Int>
 
-    /// `limit`: The number of places; nil for any number.
+    /// `limit`: The number of slots; nil for any number.
     package init(limit: Int? = nil) {
         self.limit = Atomic(limit ?? .max)
     }
 
-    /// How many places are taken now; more than there are after the limit was lowered.
+    /// How many slots are taken now; more than there are after the limit was lowered.
     @inlinable
     package var count: Int { self.taken.load(ordering: .relaxed) }
 
-    /// The number of places; the largest integer without a limit.
+    /// The number of slots; the largest integer without a limit.
     @inlinable
     package var most: Int { self.limit.load(ordering: .relaxed) }
 
-    /// How many places could be taken now.
+    /// How many slots could be taken now.
     @inlinable
     package var room: Int { max(0, self.most - self.count) }
 
-    /// Whether a place could be taken now.
+    /// Whether a slot could be taken now.
     package var hasRoom: Bool { self.room > 0 }
 
     package var isLimited: Bool { self.most != .max }
 
-    /// Takes a place; false when there is none.
+    /// Acquires a slot; false when there is none.
     @inlinable
-    package func take() -> Bool {
+    package func acquire() -> Bool {
         let limit = self.limit.load(ordering: .relaxed)
         var seen = self.taken.load(ordering: .relaxed)
         while seen < limit {
@@ -48,17 +46,17 @@ package final class Places: Sendable {
         return false
     }
 
-    /// Takes a place even where none is free: for something that exists already.
+    /// Acquires a slot even where none is free: for something that exists already.
     @inlinable
-    package func takeAnyway() { self.taken.wrappingAdd(1, ordering: .relaxed) }
+    package func acquireAnyway() { self.taken.wrappingAdd(1, ordering: .relaxed) }
 
     @inlinable
-    package func giveBack() {
+    package func release() {
         let left = self.taken.wrappingSubtract(1, ordering: .relaxed).newValue
-        assert(left >= 0, "more places were given back than taken")
+        assert(left >= 0, "more slots were given back than taken")
     }
 
-    /// Changes the number of places; returns whether there are more than before.
+    /// Changes the number of slots; returns whether there are more than before.
     @discardableResult
     package func setLimit(_ limit: Int?) -> Bool {
         let limit = limit ?? .max

@@ -1,0 +1,49 @@
+import Synchronization
+import Testing
+
+@testable import Backends
+
+@Suite struct SlotsTests {
+    /// The most slots that were taken at a time.
+    private final class Most: Sendable {
+        let value = Atomic<Int>(0)
+    }
+
+    @Test func there_are_as_many_as_the_limit_says() {
+        let slots = Slots(limit: 2)
+        #expect([slots.acquire(), slots.acquire(), slots.acquire()] == [true, true, false])
+        #expect(slots.count == 2 && !slots.hasRoom)
+        slots.release()
+        #expect(slots.hasRoom && slots.acquire() && !slots.acquire())
+    }
+
+    @Test func a_lower_limit_takes_nothing_away() {
+        let slots = Slots()
+        for _ in 0..<5 { #expect(slots.acquire()) }
+        #expect(!slots.setLimit(3))
+        #expect(slots.count == 5 && !slots.acquire())
+        for _ in 0..<2 { slots.release() }
+        #expect(!slots.acquire())
+        slots.release()
+        #expect(slots.acquire())
+        #expect(slots.setLimit(nil))
+        #expect(slots.acquire())
+    }
+
+    @Test func the_limit_holds_whoever_takes_at_the_same_time() async {
+        let slots = Slots(limit: 3)
+        let most = Most()
+        await withTaskGroup(of: Void.self) { group in
+            for _ in 0..<4 {
+                group.addTask {
+                    for _ in 0..<5_000 where slots.acquire() {
+                        most.value.max(slots.count, ordering: .relaxed)
+                        slots.release()
+                    }
+                }
+            }
+        }
+        #expect((1...3).contains(most.value.load(ordering: .relaxed)))
+        #expect(slots.count == 0)
+    }
+}
