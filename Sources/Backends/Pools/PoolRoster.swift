@@ -60,7 +60,7 @@ package final class PoolRoster: Sendable {
         self.canEject = canEject
         let isOfUse = canEject || pool.healthCheck != nil
         self.failureRules = isOfUse ? FailureRules(pool.passiveHealth ?? .defaults) : nil
-        let former = configured.places(in: previous?.configured ?? []).enumerated().map { index, former -> Int? in
+        let former = configured.indices(in: previous?.configured ?? []).enumerated().map { index, former -> Int? in
             former.flatMap { previous?.backends[$0].endpoint == configured[index].address ? $0 : nil }
         }
         self.number = (previous?.number ?? 0) + 1

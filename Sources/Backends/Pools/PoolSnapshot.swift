@@ -28,15 +28,15 @@ package struct PoolSnapshot: Sendable {
     package var mayRecover: Bool { self.isUsable.isEmpty || zip(self.isUsable, self.isDrained).contains { !$0 && !$1 } }
 
     /// Whether exchanges at a backend are to leave it: checks found it down, and others can stand in.
-    package func mustLeave(_ place: Int) -> Bool {
-        self.isDown[place] && !self.isUsable[place] && self.isUsable.contains(true)
+    package func mustLeave(_ index: Int) -> Bool {
+        self.isDown[index] && !self.isUsable[index] && self.isUsable.contains(true)
     }
 
     /// Whether a UDP session is to leave its backend, which takes nothing new while others do.
     ///
     /// It is down, its drain has lasted as long as the pool lets it, or it has not answered for a while (`isSilent`).
-    package func endsSession(at place: Int, isSilent: Bool) -> Bool {
-        guard !self.takesNew[place], isSilent || self.isDown[place] || self.endsStreams[place] else { return false }
+    package func endsSession(at index: Int, isSilent: Bool) -> Bool {
+        guard !self.takesNew[index], isSilent || self.isDown[index] || self.endsStreams[index] else { return false }
         return self.takesNew.contains(true)
     }
 }

@@ -34,7 +34,7 @@ extension PoolSupervisor {
         self.ownLimit = former.ownLimit
         let now = self.now()
         if let coordinator = former.coordinator {
-            self.coordinator?.takeOver(from: coordinator, places: indices, members: self.members, now: now)
+            self.coordinator?.takeOver(from: coordinator, indices: indices, members: self.members, now: now)
         }
         for (member, counts) in former.othersInFlight {
             let known = indices.enumerated().compactMap { index, former in
@@ -66,7 +66,7 @@ extension PoolSupervisor {
         }
         var coordinator = PoolCoordinator(node: self.surroundings.nodeName, backends: backends)
         if let (former, indices) = self.formerCoordinator {
-            coordinator.takeOver(from: former, places: indices, members: self.members, now: now)
+            coordinator.takeOver(from: former, indices: indices, members: self.members, now: now)
         } else if !self.members.isEmpty {
             coordinator.setMembers(self.members)
         }

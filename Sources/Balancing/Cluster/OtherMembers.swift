@@ -33,7 +33,7 @@ struct OtherMembers: Sendable {
     private var entries: [Entry] = []
     /// The sums of the last counts, however old, by position; whole numbers.
     private(set) var sums: [SIMD8<Float>]
-    private var places: [String: Int] = [:]
+    private var indices: [String: Int] = [:]
 
     init(vectorCount: Int) {
         sums = Array(repeating: .zero, count: vectorCount)
@@ -43,7 +43,7 @@ struct OtherMembers: Sendable {
     ///
     /// `carry`: Converts that list's vectors into this one's.
     mutating func takeOver(from old: OtherMembers, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
-        places = old.places
+        indices = old.indices
         entries = old.entries.map { entry in
             var entry = entry
             // A report about a list without backends has no counts, and holds for the new ones all the same.
@@ -56,15 +56,15 @@ struct OtherMembers: Sendable {
     /// Drops members that are not alive any more, and adds new ones.
     mutating func keep(_ living: [WaterFilling.Member]) {
         entries = living.map { member in
-            places[member.name].map { entries[$0] } ?? Entry(name: member.name)
+            indices[member.name].map { entries[$0] } ?? Entry(name: member.name)
         }
-        places = Dictionary(entries.enumerated().map { ($1.name, $0) }, uniquingKeysWith: { first, _ in first })
+        indices = Dictionary(entries.enumerated().map { ($1.name, $0) }, uniquingKeysWith: { first, _ in first })
         recount()
     }
 
     /// Drops the reports of one member.
     mutating func forget(_ member: String) {
-        if let place = places[member] { entries[place] = Entry(name: member) }
+        if let place = indices[member] { entries[place] = Entry(name: member) }
         recount()
     }
 
@@ -83,7 +83,7 @@ struct OtherMembers: Sendable {
         rates: [SIMD8<Float>],
         left: inout [SIMD8<Float>]
     ) {
-        guard let place = places[member] else { return }
+        guard let place = indices[member] else { return }
         if entries[place].counts.isEmpty {
             entries[place].counts = Array(repeating: .zero, count: layout.vectorCount)
         }

@@ -73,20 +73,20 @@ package struct PoolCoordinator: Sendable {
     ///
     /// - Parameters:
     ///   - old: The pool's former coordinator.
-    ///   - places: By backend, its index there; nil for one that is new.
+    ///   - indices: By backend, its index there; nil for one that is new.
     ///   - members: All living members, with or without this node.
     ///   - now: The time.
     package mutating func takeOver(
         from old: PoolCoordinator,
-        places: [Int?],
+        indices: [Int?],
         members: [WaterFilling.Member],
         now: Duration
     ) {
-        for (index, place) in places.enumerated() {
+        for (index, place) in indices.enumerated() {
             guard let place else { continue }
             (limits[index], own[index], seen[index]) = (old.limits[place], old.own[place], old.seen[place])
         }
-        policy.takeOver(from: old.policy, places: places)
+        policy.takeOver(from: old.policy, indices: indices)
         // Picks since the last report have not been reported yet.
         arrivals = picks &- max(0, old.picks &- old.arrivals)
         hadWork = old.hadWork || !old.isIdle

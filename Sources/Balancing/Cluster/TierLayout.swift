@@ -46,10 +46,10 @@ struct TierLayout: Sendable, Equatable {
 
     /// Converts the vectors of another list of backends into vectors of this one.
     ///
-    /// `places`: By configured index, the backend's index in the other list; nil for one that was not there, which gets 0.
-    func vectors(_ values: [SIMD8<Float>], of other: TierLayout, places: [Int?]) -> [SIMD8<Float>] {
+    /// `indices`: By configured index, the backend's index in the other list; nil for one that was not there, which gets 0.
+    func vectors(_ values: [SIMD8<Float>], of other: TierLayout, indices: [Int?]) -> [SIMD8<Float>] {
         vectors(
-            places.map { place in
+            indices.map { place in
                 guard let place else { return 0 }
                 let position = other.positions[place]
                 return values[position / 8][position % 8]

@@ -166,11 +166,11 @@ package struct WaterFilling: Sendable {
     ///
     /// - Parameters:
     ///   - old: The value for the former list.
-    ///   - places: By configured index, the backend's index there; nil for one that is new.
-    package mutating func takeOver(from old: WaterFilling, places: [Int?]) {
+    ///   - indices: By configured index, the backend's index there; nil for one that is new.
+    package mutating func takeOver(from old: WaterFilling, indices: [Int?]) {
         let layout = self.layout
         func carry(_ values: [SIMD8<Float>]) -> [SIMD8<Float>] {
-            layout.vectors(values, of: old.layout, places: places)
+            layout.vectors(values, of: old.layout, indices: indices)
         }
         holds.takeOver(from: old.holds, carry)
         others.takeOver(from: old.others, carry)

@@ -16,7 +16,7 @@ struct PoolChange: Sendable {
         self.pool = pool
         (came, altered) = ([], [])
         var hasLeft = before.map { _ in true }
-        for (index, place) in pool.backends.places(in: before).enumerated() {
+        for (index, place) in pool.backends.indices(in: before).enumerated() {
             guard let place else {
                 came.append(pool.backends[index].name)
                 continue

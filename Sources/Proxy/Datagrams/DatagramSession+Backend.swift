@@ -81,7 +81,7 @@ extension DatagramSession {
         if pool !== self.pool { self.move(to: pool, now: now) }
         guard self.upstream >= 0, let backend = self.backend else { return }
         let isSilent = self.course.isBackendSilent(now: now)
-        let isOver = backend.place.map { pool.present.endsSession(at: $0, isSilent: isSilent) } ?? true
+        let isOver = backend.index.map { pool.present.endsSession(at: $0, isSilent: isSilent) } ?? true
         if isOver || self.isAddressOld(of: backend, isSilent: isSilent, now: now) { self.leaveBackend(now: now) }
     }
 

@@ -150,8 +150,8 @@ final class Exchange {
     ) -> Destination {
         let listener = self.connection.listener
         if found.isMatch {
-            listener.metrics.countRoute(found.place)
-            if self.span != nil { Spans.follow(self, by: found.place) }
+            listener.metrics.countRoute(found.index)
+            if self.span != nil { Spans.follow(self, by: found.index) }
         }
         switch found.target {
         case .pool(let index):

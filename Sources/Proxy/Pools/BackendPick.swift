@@ -31,7 +31,7 @@ struct TriedBackends {
     /// The same by the indices that the backends have now, as picks need them; backends that have left the pool are left out.
     var indices: Tried {
         var tried = Tried()
-        for backend in self.backends { if let place = backend.place { tried.insert(place) } }
+        for backend in self.backends { if let index = backend.index { tried.insert(index) } }
         return tried
     }
 }

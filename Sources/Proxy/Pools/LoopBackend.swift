@@ -9,7 +9,7 @@ import Statistics
 final class LoopBackend: @unchecked Sendable {
     let shared: BackendShared
     /// Its index in the pool's present list, which picks use; nil once it has left the pool.
-    fileprivate(set) var place: Int?
+    fileprivate(set) var index: Int?
     /// Kept connections, the one used last at the end: a few warm ones serve, the others age.
     var idle: [UpstreamHandler] = []
     /// Kept connections for copies of other pools' requests.
@@ -33,9 +33,9 @@ final class LoopBackend: @unchecked Sendable {
     fileprivate var counter: BackendCounter
 
     /// A backend without connections, whose counts go on from those of a counter.
-    init(_ shared: BackendShared, place: Int, counter: BackendCounter = BackendCounter()) {
+    init(_ shared: BackendShared, index: Int, counter: BackendCounter = BackendCounter()) {
         self.shared = shared
-        self.place = place
+        self.index = index
         self.counter = counter
     }
 
@@ -98,9 +98,9 @@ struct LoopBackends {
         self.former = former
         self.number = roster.number
         var known = previous?.byIdentity ?? [:]
-        self.present = roster.backends.enumerated().map { place, shared in
+        self.present = roster.backends.enumerated().map { index, shared in
             let counter = known.removeValue(forKey: ObjectIdentifier(shared))?.counter
-            return LoopBackend(shared, place: place, counter: counter ?? BackendCounter())
+            return LoopBackend(shared, index: index, counter: counter ?? BackendCounter())
         }
         for backend in known.values { backend.countWith(former) }
     }
@@ -117,14 +117,14 @@ struct LoopBackends {
         let isNext = roster.number == self.number + 1
         let known = isNext ? [:] : self.byIdentity
         self.number = roster.number
-        for backend in before { backend.place = nil }
-        self.present = roster.backends.enumerated().map { place, shared in
-            let backend = isNext ? roster.formerIndices[place].map { before[$0] } : known[ObjectIdentifier(shared)]
-            guard let backend else { return LoopBackend(shared, place: place) }
-            backend.place = place
+        for backend in before { backend.index = nil }
+        self.present = roster.backends.enumerated().map { index, shared in
+            let backend = isNext ? roster.formerIndices[index].map { before[$0] } : known[ObjectIdentifier(shared)]
+            guard let backend else { return LoopBackend(shared, index: index) }
+            backend.index = index
             return backend
         }
-        let left = before.filter { $0.place == nil }
+        let left = before.filter { $0.index == nil }
         for backend in left { backend.countWith(self.former) }
         return left
     }

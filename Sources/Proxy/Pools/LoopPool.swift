@@ -75,12 +75,12 @@ final class LoopPool: @unchecked Sendable {
 
     /// Removes kept connections, exchanges and streams from backends that are not to have them any more.
     private func leaveBackends() {
-        for (place, backend) in self.backends.enumerated() where !self.snapshot.keepsConnections[place] {
+        for (index, backend) in self.backends.enumerated() where !self.snapshot.keepsConnections[index] {
             self.dropIdle(backend)
         }
         self.leaveDeadBackends()
-        for (place, backend) in self.backends.enumerated() {
-            let isEnd = self.snapshot.endsStreams[place]
+        for (index, backend) in self.backends.enumerated() {
+            let isEnd = self.snapshot.endsStreams[index]
             let isNew = isEnd && !backend.hasEndedStreams
             backend.hasEndedStreams = isEnd
             if isNew { self.worker.streams.end(at: backend.shared) }
@@ -90,7 +90,7 @@ final class LoopPool: @unchecked Sendable {
     /// Whether streams at a backend are to end.
     ///
     /// A stream that is only connecting has to ask, too, since nothing would end it later.
-    func endsStreams(at backend: LoopBackend) -> Bool { backend.place.map { self.snapshot.endsStreams[$0] } ?? true }
+    func endsStreams(at backend: LoopBackend) -> Bool { backend.index.map { self.snapshot.endsStreams[$0] } ?? true }
 
     /// A backend has left the pool: what is under way there ends by itself.
     private func part(with backend: LoopBackend) {
@@ -101,8 +101,8 @@ final class LoopPool: @unchecked Sendable {
     /// Moves exchanges away from backends that went down since the last call: a backend that hangs would keep its requests until
     /// their timeout.
     func leaveDeadBackends() {
-        for (place, backend) in self.backends.enumerated() {
-            let isLeft = self.snapshot.mustLeave(place)
+        for (index, backend) in self.backends.enumerated() {
+            let isLeft = self.snapshot.mustLeave(index)
             let isNew = isLeft && !backend.isLeft
             backend.isLeft = isLeft
             if isNew { self.worker.moveExchanges(from: backend, of: self) }
@@ -234,8 +234,8 @@ final class LoopPool: @unchecked Sendable {
 
     /// Whether a connection to a backend may wait for the next exchange.
     func mayKeep(backend: LoopBackend) -> Bool {
-        guard let place = backend.place, self.settings.keepalive > 0 else { return false }
-        return self.snapshot.keepsConnections[place] && !self.worker.isStopped && !self.isRetired
+        guard let index = backend.index, self.settings.keepalive > 0 else { return false }
+        return self.snapshot.keepsConnections[index] && !self.worker.isStopped && !self.isRetired
     }
 
     // MARK: Requests in flight
@@ -253,8 +253,8 @@ final class LoopPool: @unchecked Sendable {
     /// Turns a pick of the present table into a lease; a slot in the pool's own limit was taken before.
     func lease(_ pick: Pick, now: UInt64) -> BackendPick {
         switch pick {
-        case .backend(let place):
-            return .backend(Lease(self.backends[place], of: self, now: now))
+        case .backend(let index):
+            return .backend(Lease(self.backends[index], of: self, now: now))
         case .full:
             self.shared.slots?.release()
             return .full

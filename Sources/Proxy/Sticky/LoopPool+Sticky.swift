@@ -5,10 +5,10 @@ import Balancing
 extension LoopPool {
     /// Counts a request as in flight at its session's backend; none where that cannot have it, and full where the pool is.
     func acquire(session backend: LoopBackend, tried: TriedBackends, now: UInt64) -> BackendPick {
-        guard let place = backend.place else { return .none }
+        guard let index = backend.index else { return .none }
         guard self.acquireSlot() else { return .full }
-        let isTaken = self.present.table.acquire(session: place, tried: tried.indices)
-        return self.lease(isTaken ? .backend(place) : .none, now: now)
+        let isTaken = self.present.table.acquire(session: index, tried: tried.indices)
+        return self.lease(isTaken ? .backend(index) : .none, now: now)
     }
 
     /// Picks a substitute for a backend that a session cannot have, the same on every node.
@@ -21,8 +21,8 @@ extension LoopPool {
     func whyNotSession(_ backend: LoopBackend, tried: TriedBackends) -> StickySession.Result {
         let snapshot = self.present
         if tried.contains(backend) { return .failed }
-        guard let place = backend.place else { return .removed }
-        if snapshot.isUsable[place] || snapshot.keepsConnections[place] { return .full }
-        return snapshot.isDrained[place] ? .drained : .down
+        guard let index = backend.index else { return .removed }
+        if snapshot.isUsable[index] || snapshot.keepsConnections[index] { return .full }
+        return snapshot.isDrained[index] ? .drained : .down
     }
 }

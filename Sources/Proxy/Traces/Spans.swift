@@ -79,9 +79,9 @@ enum Spans {
     // MARK: Meanwhile
 
     /// Notes the route, by its index among the listener's; it may leave its requests without spans.
-    static func follow(_ exchange: Exchange, by place: Int) {
+    static func follow(_ exchange: Exchange, by index: Int) {
         let routes = exchange.connection.listener.settings.traces?.routes ?? []
-        guard place < routes.count, let route = routes[place] else {
+        guard index < routes.count, let route = routes[index] else {
             exchange.span = nil
             return
         }

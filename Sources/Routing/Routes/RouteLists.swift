@@ -42,11 +42,11 @@ struct RouteLists: Sendable {
         /// The next index, which comes once even if several lists have it; nil at the end.
         mutating func next(of lists: RouteLists) -> Int? {
             var next = Int.max
-            for place in 0..<self.count {
-                var start = self.rests[place].start
-                let end = self.rests[place].end
+            for list in 0..<self.count {
+                var start = self.rests[list].start
+                let end = self.rests[list].end
                 while start < end, lists.indices[start] <= self.last { start += 1 }
-                self.rests[place].start = start
+                self.rests[list].start = start
                 if start < end { next = min(next, lists.indices[start]) }
             }
             guard next < Int.max else { return nil }

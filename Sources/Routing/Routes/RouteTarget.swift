@@ -19,7 +19,7 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
 package struct FoundRoute: BitwiseCopyable {
     package var target: RouteTarget
     /// The route's index among those of the listener; 0 where none matches yet.
-    package var place = 0
+    package var index = 0
 
     @inlinable
     package var isMatch: Bool {

@@ -24,7 +24,7 @@ import Testing
         // The first goes, another comes before the one that stays.
         let after = [backend("z", loads[2], max: 9), backend("y", loads[1], max: 9)]
         var new = PoolCoordinator(node: "a", backends: after)
-        new.takeOver(from: old, places: [nil, 1], members: members, now: .seconds(1))
+        new.takeOver(from: old, indices: [nil, 1], members: members, now: .seconds(1))
         #expect(new.policy.isCoordinated && new.policy.nodeCount == 3)
         #expect([new.policy.reported(0), new.policy.reported(1)] == [0, 10])
         #expect(new.policy.remaining == [0, 10])
@@ -39,7 +39,7 @@ import Testing
         for member in ["b", "c"] { old.receive(.init(counts: [], arrivalRate: 9), from: member, now: .seconds(1)) }
         let after = (0..<9).map { backend("\($0)", BackendLoad(), max: 9) }
         var new = PoolCoordinator(node: "a", backends: after)
-        new.takeOver(from: old, places: after.map { _ in nil }, members: members, now: .seconds(1))
+        new.takeOver(from: old, indices: after.map { _ in nil }, members: members, now: .seconds(1))
         new.refresh(now: .seconds(2))
         #expect(new.policy.isCoordinated && new.policy.remaining == after.map { _ in 0 })
         new.receive(.init(counts: [.init(backend: 8, inFlight: 3)]), from: "b", now: .seconds(2))

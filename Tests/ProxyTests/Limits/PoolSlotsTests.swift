@@ -45,7 +45,7 @@ import Testing
     /// The place of the backend that is picked, or why there is none.
     private func text(_ pick: borrowing BackendPick) -> String {
         switch pick {
-        case .backend(let lease): "\(lease.backend.place ?? -1)"
+        case .backend(let lease): "\(lease.backend.index ?? -1)"
         case .full: "full"
         case .none: "none"
         }

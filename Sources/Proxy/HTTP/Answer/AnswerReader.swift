@@ -141,7 +141,7 @@ enum AnswerReader {
         }
         let isRedirect = 301...303 ~= status || 307...308 ~= status
         if isRedirect || rules?.backward != nil,
-            let head = ReturnedPlaces.head(of: exchange, rules?.backward ?? ReturnedPlaces.usual, raw, pool: pool)
+            let head = ReturnedLocations.head(of: exchange, rules?.backward ?? ReturnedLocations.usual, raw, pool: pool)
         {
             return head.withUnsafeBytes {
                 self.useHead(exchange, $0, rules, pool: pool, into: &output, now: now)

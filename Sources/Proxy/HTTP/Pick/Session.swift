@@ -79,7 +79,7 @@ struct Session {
     ///
     /// The requests in the pool's queue do not wait for such a backend, so this one need not queue up behind them.
     mutating func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
-        guard let home = self.home, let index = home.place, !pool.present.table.takesNewWork(index),
+        guard let home = self.home, let index = home.index, !pool.present.table.takesNewWork(index),
             case .backend(let lease) = pool.acquire(session: home, tried: tried, now: now)
         else { return nil }
         self.cookies.result = .kept
@@ -99,7 +99,7 @@ struct Session {
     /// Adds the session's cookie to an answer's head, which begins at `start`, unless the client has it already.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
         // A backend that has left the pool gets no more sessions.
-        guard let table = pool.roster.sticky, let index = backend?.place else { return }
+        guard let table = pool.roster.sticky, let index = backend?.index else { return }
         let isHome = self.home === backend
         pool.metrics.countSession(isHome ? .kept : self.cookies.result)
         if table.isOwn {

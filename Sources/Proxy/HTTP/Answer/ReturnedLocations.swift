@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// URLs in backends' answers, such as redirects, where the request's host or path was rewritten.
-enum ReturnedPlaces {
+enum ReturnedLocations {
     /// What is corrected without any settings.
     static let usual = BackwardRewrite(.hosts)
 

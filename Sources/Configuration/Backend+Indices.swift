@@ -6,25 +6,25 @@ extension [Pool.Backend] {
     ///
     /// Lists mostly differ in a few backends. Those that both have are then found by comparing neighbours, and only the others
     /// are looked up.
-    package func places(in other: [Pool.Backend]) -> [Int?] {
-        var places = [Int?](repeating: nil, count: count)
+    package func indices(in other: [Pool.Backend]) -> [Int?] {
+        var indices = [Int?](repeating: nil, count: count)
         var new: [Int] = []
         var passed: [Int] = []
         var next = 0
         for (index, backend) in enumerated() {
             let near = next..<Swift.min(next + Self.reach, other.count)
-            guard let place = near.first(where: { other[$0].name == backend.name }) else {
+            guard let found = near.first(where: { other[$0].name == backend.name }) else {
                 new.append(index)
                 continue
             }
-            passed += next..<place
-            places[index] = place
-            next = place + 1
+            passed += next..<found
+            indices[index] = found
+            next = found + 1
         }
         passed += next..<Swift.max(next, other.count)
-        guard !new.isEmpty, !passed.isEmpty else { return places }
+        guard !new.isEmpty, !passed.isEmpty else { return indices }
         let known = Dictionary(passed.map { (other[$0].name, $0) }, uniquingKeysWith: { first, _ in first })
-        for index in new { places[index] = known[self[index].name] }
-        return places
+        for index in new { indices[index] = known[self[index].name] }
+        return indices
     }
 }

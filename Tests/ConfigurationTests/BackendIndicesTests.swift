@@ -4,7 +4,7 @@ import Testing
 
 /// Where backends stood in another list.
 @Suite("Places of backends")
-struct BackendPlacesTests {
+struct BackendIndicesTests {
     private func list(_ names: [Int]) -> [Pool.Backend] {
         names.map { Pool.Backend(name: "\($0)", address: .ip("10.0.0.1", port: 80), weight: 1) }
     }
@@ -18,7 +18,7 @@ struct BackendPlacesTests {
         ] as [([Int], [Int])]
     )
     func places(before: [Int], after: [Int]) {
-        #expect(list(after).places(in: list(before)) == after.map { before.firstIndex(of: $0) })
+        #expect(list(after).indices(in: list(before)) == after.map { before.firstIndex(of: $0) })
     }
 
     @Test("also in any order")
@@ -27,7 +27,7 @@ struct BackendPlacesTests {
         for _ in 0..<500 {
             let before = Array((0..<20).shuffled(using: &generator).prefix(.random(in: 0...20, using: &generator)))
             let after = Array((0..<20).shuffled(using: &generator).prefix(.random(in: 0...20, using: &generator)))
-            let places = list(after).places(in: list(before))
+            let places = list(after).indices(in: list(before))
             #expect(places == after.map { before.firstIndex(of: $0) }, "\(before) \(after)")
         }
     }
