@@ -73,8 +73,8 @@ extension Discovery {
 
 extension Discovery.StateMachine {
     /// Watches the pools of a configuration from now on, and no others.
-    mutating func adopt(_ configuration: Configuration, at now: ContinuousClock.Instant) {
-        lists.adopt(configuration.resolver)
+    mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
+        lists.apply(configuration.resolver)
         let names = Set(configuration.pools.map(\.name))
         for name in pools.keys where !names.contains(name) {
             pools[name] = nil
@@ -95,7 +95,7 @@ extension Discovery.StateMachine {
     }
 
     /// Replaces operators' additions and removals of backends.
-    mutating func adopt(_ additions: [String: [BackendAddition]]) {
+    mutating func apply(_ additions: [String: [BackendAddition]]) {
         self.additions = additions
         for (name, watched) in pools where watched.additions != additions[name] ?? [] {
             pools[name]?.additions = additions[name] ?? []
@@ -104,9 +104,9 @@ extension Discovery.StateMachine {
     }
 
     /// Returns the configuration with the present backends of its pools, which count as reported from then on.
-    mutating func tell(_ configuration: Configuration) -> Configuration {
+    mutating func report(_ configuration: Configuration) -> Configuration {
         var concrete = configuration
-        concrete.pools = configuration.pools.map { tell($0.name) ?? $0 }
+        concrete.pools = configuration.pools.map { report($0.name) ?? $0 }
         return concrete
     }
 
@@ -114,7 +114,7 @@ extension Discovery.StateMachine {
     mutating func tellChanges() -> [PoolChange] {
         changed.sorted().compactMap { name in
             let before = pools[name]?.told ?? []
-            return tell(name).map { PoolChange($0, before: before) }
+            return report(name).map { PoolChange($0, before: before) }
         }
     }
 
@@ -153,7 +153,7 @@ extension Discovery.StateMachine {
 
     var hasChanges: Bool { !changed.isEmpty }
 
-    private mutating func tell(_ name: String) -> Pool? {
+    private mutating func report(_ name: String) -> Pool? {
         changed.remove(name)
         guard let watched = pools[name] else { return nil }
         pools[name]?.told = watched.backends
@@ -245,7 +245,7 @@ extension Discovery.StateMachine {
     /// Takes in the result of a look-up; `chance`, 0 to 1, spreads the next look-ups over time.
     ///
     /// - Returns: News for operators, with the pools that it concerns.
-    mutating func take(
+    mutating func receive(
         _ answer: Answer,
         at now: ContinuousClock.Instant,
         chance: Double
@@ -254,21 +254,21 @@ extension Discovery.StateMachine {
         let pools: Set<String>?
         switch answer {
         case .host(let name, let answer, let told):
-            outcome = lists.hosts.take(answer, or: told, for: name, at: now, chance: chance)
+            outcome = lists.hosts.receive(answer, or: told, for: name, at: now, chance: chance)
             pools = lists.hosts[name]?.pools
         case .service(let name, let answer, let told):
-            outcome = lists.services.take(answer, or: told, for: name, at: now, chance: chance)
+            outcome = lists.services.receive(answer, or: told, for: name, at: now, chance: chance)
             pools = lists.services[name]?.pools
         case .file(let path, let answer):
-            outcome = lists.files.take(answer, for: path, at: now, chance: chance)
+            outcome = lists.files.receive(answer, for: path, at: now, chance: chance)
             pools = lists.files[path]?.pools
         case .remote(let place, let answer, let interval, let told):
             let bounds = min(.seconds(1), interval)...interval
-            outcome = lists.remote.take(answer, or: told, for: place, at: now, chance: chance, interval: bounds)
+            outcome = lists.remote.receive(answer, or: told, for: place, at: now, chance: chance, interval: bounds)
             pools = lists.remote[place]?.pools
         case .family(let endpoint, let answer):
             // Hosts that do not answer are reported by health checks, not here.
-            stale.formUnion(lists.families.take(answer, for: endpoint, at: now, chance: chance).pools)
+            stale.formUnion(lists.families.receive(answer, for: endpoint, at: now, chance: chance).pools)
             return nil
         }
         stale.formUnion(outcome.pools)

@@ -35,7 +35,7 @@ package final class Discovery: Sendable {
     ///   - lookup: Looks up names.
     ///   - fetch: Fetches lists of backends from URLs.
     ///   - logger: For what operators can act on.
-    ///   - patience: How long ``adopt(_:)-(Configuration)`` waits at most.
+    ///   - patience: How long ``apply(_:)-(Configuration)`` waits at most.
     package init(
         lookup: any NameLookup,
         fetching fetch: @escaping ListFetch = { _, _ in .failed(reason: "this node fetches nothing") },
@@ -51,11 +51,11 @@ package final class Discovery: Sendable {
     /// The pools of a configuration as they are before anything is looked up.
     package func draft(_ configuration: Configuration) -> Configuration {
         // Look-ups may begin from now on.
-        _ = remote.adopt(configuration)
+        _ = remote.apply(configuration)
         return state.withLock { state in
-            state.adopt(configuration, at: .now)
+            state.apply(configuration, at: .now)
             _ = state.compose(at: .now)
-            return state.tell(configuration)
+            return state.report(configuration)
         }
     }
 
@@ -64,11 +64,11 @@ package final class Discovery: Sendable {
     /// - Parameter configuration: The configuration as it was read.
     /// - Returns: The configuration with the present backends of its pools; what takes longer than some seconds is reported as a
     ///   change later.
-    package func adopt(_ configuration: Configuration) async -> Configuration {
-        lookup.adopt(configuration.resolver)
-        let changed = remote.adopt(configuration)
+    package func apply(_ configuration: Configuration) async -> Configuration {
+        lookup.apply(configuration.resolver)
+        let changed = remote.apply(configuration)
         state.withLock { state in
-            state.adopt(configuration, at: .now)
+            state.apply(configuration, at: .now)
             state.hurry(changed, at: .now)
         }
         files.keep(configuration.backendFiles)
@@ -77,19 +77,19 @@ package final class Discovery: Sendable {
             advance()
             if state.withLock({ $0.isSettled }) || .now >= end { break }
         } while (try? await Task.sleep(for: .milliseconds(5))) != nil
-        return state.withLock { $0.tell(configuration) }
+        return state.withLock { $0.report(configuration) }
     }
 
     /// Replaces operators' additions and removals of backends, by pool.
     ///
     /// ``takeChanges()`` includes them from then on.
-    package func adopt(_ additions: [String: [BackendAddition]]) {
-        state.withLock { $0.adopt(additions) }
+    package func apply(_ additions: [String: [BackendAddition]]) {
+        state.withLock { $0.apply(additions) }
         advance()
     }
 
     /// Sets how to ask other nodes of the cluster when a name server does not answer.
-    package func adopt(_ members: MemberLists) { self.members.withLock { $0 = members } }
+    package func apply(_ members: MemberLists) { self.members.withLock { $0 = members } }
 
     /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
     package func addresses(of host: String) -> AgedList<ScopedAddress>? {
@@ -171,8 +171,8 @@ package final class Discovery: Sendable {
             let names = backends.prefix(Self.shownLimit).joined(separator: "; ")
             logger.error("backends are left out", metadata: ["pool": "\(pool)", "backends": "\(names)"])
         }
-        for look in looks { Task { take(await answer(to: look)) } }
-        files.look(at: paths) { path, answer in self.take(.file(path, answer)) }
+        for look in looks { Task { receive(await answer(to: look)) } }
+        files.look(at: paths) { path, answer in self.receive(.file(path, answer)) }
     }
 
     private func answer(to look: StateMachine.Look) async -> StateMachine.Answer {
@@ -233,8 +233,8 @@ package final class Discovery: Sendable {
         return (.failed(reason: "the look-up was given up"), nil)
     }
 
-    private func take(_ answer: StateMachine.Answer) {
-        guard let (news, pools) = state.withLock({ $0.take(answer, at: .now, chance: chance) }) else { return }
+    private func receive(_ answer: StateMachine.Answer) {
+        guard let (news, pools) = state.withLock({ $0.receive(answer, at: .now, chance: chance) }) else { return }
         var metadata: Logger.Metadata = ["pool": "\(pools.sorted().joined(separator: ", "))", "list": "\(answer.name)"]
         switch news {
         case .recovered:

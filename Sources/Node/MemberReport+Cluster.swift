@@ -46,6 +46,6 @@ extension ClusterStatus {
 
 extension ClusterStatus.Trouble {
     fileprivate init(_ trouble: ClusterReport.Trouble) {
-        self.init(name: trouble.name, trouble: trouble.word, text: trouble.text)
+        self.init(name: trouble.name, trouble: trouble.kind, text: trouble.text)
     }
 }

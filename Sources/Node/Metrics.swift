@@ -280,7 +280,7 @@ enum Metrics {
 
     /// How many troubles there are of each kind, 0 included.
     private static func count(_ troubles: [ClusterReport.Trouble], of kinds: [String]) -> [String: Int] {
-        Dictionary(kinds.map { ($0, 0) } + troubles.map { ($0.word, 1) }, uniquingKeysWith: +)
+        Dictionary(kinds.map { ($0, 0) } + troubles.map { ($0.kind, 1) }, uniquingKeysWith: +)
     }
 
     private static let ages: [Metric<ClusterReport.Member>] = [

@@ -47,7 +47,7 @@ extension Node {
     ) throws -> ClusterService {
         let section = part.configuration.cluster?.forInstance(part.instance)
         var hooks = ClusterHooks()
-        let additions = PoolAdditions { discovery.adopt($0) }
+        let additions = PoolAdditions { discovery.apply($0) }
         let dataPlane = proxy.cluster
         if section == nil {
             hooks.onView = { view in
@@ -91,7 +91,7 @@ extension Node {
         )
         review.use(cluster)
         guard section != nil else { return cluster }
-        discovery.adopt(MemberLists(of: cluster))
+        discovery.apply(MemberLists(of: cluster))
         certificates.share(with: cluster)
         return cluster
     }

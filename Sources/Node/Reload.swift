@@ -54,7 +54,7 @@ final class Reload: Sendable {
         self.readKeys = readKeys
         self.present = NIOLockedValueBox(configuration)
         self.faults = faults
-        self.tell(configuration.faults, known: [])
+        self.report(configuration.faults, known: [])
     }
 
     /// How the node ends, as of the configuration in force.
@@ -97,10 +97,10 @@ final class Reload: Sendable {
             }
         } catch let bad as BadConfiguration {
             outcome = .refused(bad.lines)
-            self.tell(bad.lines)
+            self.report(bad.lines)
         } catch {
             outcome = .refused(["error: \(error)"])
-            self.tell(["\(error)"])
+            self.report(["\(error)"])
         }
         // Whatever came of it, the reload is over.
         CheckedMaps.shared.forget()
@@ -110,7 +110,7 @@ final class Reload: Sendable {
 
     /// Finds the backends of the configuration that the node starts with, before anybody needs them.
     func findBackends() async {
-        let found = await self.discovery.adopt(self.present.withLockedValue { $0.whole })
+        let found = await self.discovery.apply(self.present.withLockedValue { $0.whole })
         await self.proxy.change(found.pools)
     }
 
@@ -120,7 +120,7 @@ final class Reload: Sendable {
         _ = await self.line.run { await self.proxy.change(self.discovery.takeChanges()) }
     }
 
-    private func tell(_ reasons: [String]) {
+    private func report(_ reasons: [String]) {
         self.logger.error(
             "reload refused; going on with the present configuration",
             metadata: ["reasons": "\(reasons.count)"]
@@ -152,7 +152,7 @@ final class Reload: Sendable {
     private func serve(_ next: JoinedConfiguration, awaitsChecks: Bool = true) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
-            try await self.proxy.reload(await self.discovery.adopt(next.whole), awaitsChecks: awaitsChecks)
+            try await self.proxy.reload(await self.discovery.apply(next.whole), awaitsChecks: awaitsChecks)
         } catch let incomplete as IncompleteReload {
             failure = incomplete.reason
         } catch {
@@ -169,7 +169,7 @@ final class Reload: Sendable {
             defer { present = next }
             return Set(present.faults)
         }
-        self.tell(next.faults, known: known)
+        self.report(next.faults, known: known)
     }
 
     /// Keys that changed and cannot be changed in a running node.
@@ -242,7 +242,7 @@ extension Reload {
         }
     }
 
-    private func tell(_ faults: [PartFault], known: Set<PartFault>) {
+    private func report(_ faults: [PartFault], known: Set<PartFault>) {
         self.faults.withLockedValue { $0 = faults.prefix(Self.loggedMax).map { OriginFault($0) } }
         for fault in faults.filter({ !known.contains($0) }).prefix(Self.loggedMax) {
             self.logger.log(level: fault.isWarning ? .warning : .error, "\(fault)")

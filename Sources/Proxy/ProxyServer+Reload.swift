@@ -55,7 +55,7 @@ extension ProxyServer {
         let replaced = before.supervisors.filter { !present.contains(ObjectIdentifier($0)) }
         // From here on the configuration cannot be refused any more.
         self.spans.use(collector)
-        let renewed = secured.compactMap(\.renewal).filter { $0.tls.adopt($0.files) }.map(\.tls)
+        let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.controlLoop.submit {
             for supervisor in new {
                 // Until other members have told their results, this node has to check the backends itself.
@@ -88,7 +88,7 @@ extension ProxyServer {
             state.listeners = plan.kept
         }
         self.maps.keep(configuration)
-        for listener in plan.kept { listener.slots.adopt(listener.configured) }
+        for listener in plan.kept { listener.slots.apply(listener.configured) }
         let failure = await self.open(plan.fresh)
         for listener in plan.removed {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])

@@ -11,7 +11,7 @@ struct SeedTroubleTests {
     /// Waits until exactly these seeds are named, each with a word for what is wrong, and the log names them too.
     private func wait(for troubles: [(ClusterSettings.Seed, String)], at node: TestNode) async throws {
         let wanted = troubles.map { seed, word in "\(seed.host):\(seed.port) \(word)" }
-        while await node.service.report().missingSeeds.map({ "\($0.name) \($0.word)" }) != wanted {
+        while await node.service.report().missingSeeds.map({ "\($0.name) \($0.kind)" }) != wanted {
             try await Task.sleep(for: .milliseconds(20))
         }
         for (seed, _) in troubles {

@@ -20,7 +20,7 @@ struct DiscoveryTests {
             _ body: (Running, [String]) async throws -> Void
         ) async throws {
             let discovery = Discovery(lookup: names, logger: DiscoveryTests.silent, patience: .seconds(60))
-            let first = await discovery.adopt(try DiscoveryTests.configuration(backends))
+            let first = await discovery.apply(try DiscoveryTests.configuration(backends))
             let (told, teller) = AsyncStream.makeStream(of: [String].self)
             let run = Task {
                 await discovery.run { for pool in discovery.takeChanges() { teller.yield(pool.backends.map(\.name)) } }
@@ -74,7 +74,7 @@ struct DiscoveryTests {
         let discovery = Discovery(lookup: names, logger: Self.silent, patience: .milliseconds(50))
         let configuration = try Self.configuration(#"["app:80", "10.0.0.1:80"]"#)
         #expect(discovery.draft(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
-        let found = await discovery.adopt(configuration)
+        let found = await discovery.apply(configuration)
         #expect(found.pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"])
         #expect(discovery.report.map(\.state) == [.unknown])
     }
@@ -102,9 +102,9 @@ struct DiscoveryTests {
         _ = discovery.draft(configuration)
         #expect(discovery.unreadLists == ["app"])
         let told = AgedList(values: [ScopedAddress("10.0.0.1")].compactMap(\.self), age: .seconds(1))
-        discovery.adopt(MemberLists(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
+        discovery.apply(MemberLists(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
         // The name server has not answered yet.
-        #expect(await discovery.adopt(configuration).pools[0].backends.first?.resolved == [.ip("10.0.0.1", port: 80)])
+        #expect(await discovery.apply(configuration).pools[0].backends.first?.resolved == [.ip("10.0.0.1", port: 80)])
         #expect(discovery.unreadLists == [])
     }
 
@@ -142,9 +142,9 @@ struct DiscoveryTests {
     func additions() async throws {
         try await Running.with(backends: #"["10.0.0.1:80"]"#) { running, _ in
             let address = Endpoint.ip("10.0.0.2", port: 80)
-            running.discovery.adopt(["main": [BackendAddition(address: address, change: .added(weight: 1))]])
+            running.discovery.apply(["main": [BackendAddition(address: address, change: .added(weight: 1))]])
             await running.until(["10.0.0.1:80", "10.0.0.2:80"])
-            running.discovery.adopt([:])
+            running.discovery.apply([:])
             await running.until(["10.0.0.1:80"])
         }
     }
@@ -153,10 +153,10 @@ struct DiscoveryTests {
     func refusedReload() async throws {
         let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
         try await Running.with(names, backends: #"["app:80"]"#) { running, first in
-            _ = await running.discovery.adopt(try Self.configuration(#"["10.0.0.9:80"]"#))
+            _ = await running.discovery.apply(try Self.configuration(#"["10.0.0.9:80"]"#))
             names.isSilent = true
             defer { names.isSilent = false }
-            let back = await running.discovery.adopt(try Self.configuration(#"["app:80"]"#))
+            let back = await running.discovery.apply(try Self.configuration(#"["app:80"]"#))
             #expect(back.pools[0].backends.map(\.name) == first)
         }
     }

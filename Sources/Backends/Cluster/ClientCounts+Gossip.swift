@@ -1,7 +1,7 @@
 import Gossip
 import Routing
 
-extension ClientCounts.Word {
+extension ClientCounts.Report {
     /// What another member told.
     init(_ count: LoadReport.ClientCount) {
         self.init(key: count.key.rawValue, count: count.count, asks: count.asks)
@@ -10,7 +10,7 @@ extension ClientCounts.Word {
 
 extension LoadReport.ClientCount {
     /// What other members are told.
-    init(_ word: ClientCounts.Word) {
-        self.init(key: CountedKey(rawValue: word.key), count: word.count, asks: word.asks)
+    init(_ report: ClientCounts.Report) {
+        self.init(key: CountedKey(rawValue: report.key), count: report.count, asks: report.asks)
     }
 }

@@ -178,7 +178,7 @@ package final class ClusterSide: @unchecked Sendable {
     package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
         self.changeSiblings { table, _ in table.hear(report.accepted, from: member, at: time) }
         for use in report.bucketUses { self.charge(use) }
-        self.clients.hear(report.clientCounts.map { ClientCounts.Word($0) }, from: member.name)
+        self.clients.receive(report.clientCounts.map { ClientCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
         for count in report.counts {
             guard let (pool, backend) = self.indices(of: count.key) else { continue }
@@ -239,7 +239,7 @@ package final class ClusterSide: @unchecked Sendable {
 
     package func load(at time: Duration) -> LoadReport {
         var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.acceptedTold)
-        self.changeSiblings { table, _ in table.tell(load.accepted, at: time) }
+        self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
         load.counts.reserveCapacity(self.owners.count)
         for (supervisor, pool) in zip(self.supervisors, self.keys) {
             let report = supervisor.publishLoad(at: time)
@@ -258,7 +258,7 @@ package final class ClusterSide: @unchecked Sendable {
         for (key, nanoseconds) in self.buckets.takeUntold(atMost: Self.reportedBucketsMax, now: now) {
             load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
         }
-        load.clientCounts = self.clients.words(atMost: Self.reportedClientsMax).map { LoadReport.ClientCount($0) }
+        load.clientCounts = self.clients.reports(atMost: Self.reportedClientsMax).map { LoadReport.ClientCount($0) }
         return load
     }
 

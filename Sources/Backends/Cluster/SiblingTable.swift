@@ -70,13 +70,13 @@ package struct SiblingTable: Sendable {
     /// An instance has reported how many connections it accepted; 0 for one that accepts from no shared socket.
     mutating func hear(_ accepted: UInt32, from member: MemberIdentity, at time: Duration) {
         guard var entry = self.others[member.name], entry.identity == member else { return }
-        entry.take(accepted, at: time)
+        entry.receive(accepted, at: time)
         self.others[member.name] = entry
     }
 
     /// This node reports to the others how many connections it accepted, by the same number.
-    mutating func tell(_ accepted: UInt32, at time: Duration) {
-        self.own?.take(accepted, at: time)
+    mutating func report(_ accepted: UInt32, at time: Duration) {
+        self.own?.receive(accepted, at: time)
     }
 
     // MARK: Results
@@ -111,7 +111,7 @@ package struct SiblingTable: Sendable {
 }
 
 extension SiblingTable.Entry {
-    fileprivate mutating func take(_ accepted: UInt32, at time: Duration) {
+    fileprivate mutating func receive(_ accepted: UInt32, at time: Duration) {
         self.heardAt = time
         self.accepts = accepted != 0
     }

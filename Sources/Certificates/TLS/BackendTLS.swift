@@ -68,7 +68,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// Reads the files again and uses them; throws and changes nothing when one is bad.
     ///
     /// Blocks.
-    package func load() throws { self.adopt(try self.read()) }
+    package func load() throws { self.apply(try self.read()) }
 
     /// Reads the files and changes nothing.
     ///
@@ -81,7 +81,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     ///
     /// - Returns: Whether new connections use something else from now on.
     @discardableResult
-    package func adopt(_ new: Snapshot) -> Bool {
+    package func apply(_ new: Snapshot) -> Bool {
         self.present.withLockedValue { present in
             let isChanged = present.context !== new.context
             present = new

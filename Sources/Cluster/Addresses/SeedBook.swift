@@ -83,7 +83,7 @@ struct SeedBook: Sendable {
     /// Takes in the result of a look-up; a seed that was not found this time keeps its former addresses.
     ///
     /// - Returns: The seeds that were not found, and why.
-    mutating func take(_ findings: Findings, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
+    mutating func receive(_ findings: Findings, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
         self.hostAddresses = findings.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
         for (index, result) in findings.addresses.enumerated() where index < self.known.count {

@@ -39,7 +39,7 @@ package struct ClusterReport: Sendable {
 
         /// A seed as the configuration has it, `HOST:PORT`; or a member's name.
         package var name: String
-        package var word: String
+        package var kind: String
         /// What is wrong, and what to do.
         package var text: String
     }

@@ -48,7 +48,7 @@ enum MemberFault: String, CaseIterable {
             if isOwnPort, let own {
                 text = "cannot be reached over UDP, like all others: open \(own.address.text) for UDP, on this host"
             }
-            return .init(name: member.identity.name, word: fault.rawValue, text: text)
+            return .init(name: member.identity.name, kind: fault.rawValue, text: text)
         }
     }
 }

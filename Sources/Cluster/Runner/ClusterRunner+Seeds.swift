@@ -21,15 +21,15 @@ extension ClusterRunner {
                 guard self.now - failure.since >= self.contacts.patience else { return [] }
                 let text =
                     "cannot be looked up (\(failure.reason)): correct it in cluster.join, or mend the name service"
-                return [.init(name: name, word: ClusterReport.Trouble.unknownName, text: text)]
+                return [.init(name: name, kind: ClusterReport.Trouble.unknownName, text: text)]
             }
             let troubles = addresses.map(self.trouble)
             if let first = troubles.first, let trouble = first, troubles.allSatisfy({ $0 != nil }) {
-                return [.init(name: name, word: trouble.name, text: trouble.text)]
+                return [.init(name: name, kind: trouble.name, text: trouble.text)]
             }
             return zip(addresses, troubles).compactMap { address, trouble in
                 guard let trouble, trouble == .otherKey || trouble == .otherCluster else { return nil }
-                return .init(name: "\(name) (\(address.text))", word: trouble.name, text: trouble.text)
+                return .init(name: "\(name) (\(address.text))", kind: trouble.name, text: trouble.text)
             }
         }
     }

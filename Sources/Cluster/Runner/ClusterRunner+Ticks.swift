@@ -97,7 +97,7 @@ extension ClusterRunner {
     /// Takes in the result of a look-up of the seeds and of this host's addresses.
     func apply(_ findings: SeedBook.Findings) {
         let before = self.addresses.map { self.seeds.addresses(for: $0) }
-        for (seed, reason) in self.seeds.take(findings, now: self.now) {
+        for (seed, reason) in self.seeds.receive(findings, now: self.now) {
             self.log.say(
                 .lookup,
                 .warning,

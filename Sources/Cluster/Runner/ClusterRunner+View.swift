@@ -5,10 +5,10 @@ import Logging
 extension ClusterRunner {
     func publish(_ view: ClusterView) {
         self.view = view
-        var heard: [String: MemberWord] = [:]
+        var heard: [String: MemberLoad] = [:]
         for member in view.members {
             let known = self.heard[member.identity.name]
-            heard[member.identity.name] = known?.identity == member.identity ? known : MemberWord(member.identity)
+            heard[member.identity.name] = known?.identity == member.identity ? known : MemberLoad(member.identity)
         }
         self.heard = heard
         self.hooks.onView(view)
@@ -64,8 +64,8 @@ extension ClusterRunner {
         let now = self.now
         let members = (self.view?.members ?? []).map { member in
             let isOwn = member.identity == self.own
-            let word = self.heard[member.identity.name]
-            let load = isOwn ? self.ownLoad : word?.load ?? LoadReport()
+            let heard = self.heard[member.identity.name]
+            let load = isOwn ? self.ownLoad : heard?.load ?? LoadReport()
             let ownRate = self.ownLoad.rates.reduce(0) { $0 + Double($1.milliPerSecond) } / 1_000
             return ClusterReport.Member(
                 identity: member.identity,
@@ -74,12 +74,12 @@ extension ClusterRunner {
                 facts: member.facts,
                 isTCPOnly: member.isTCPOnly,
                 protocolNumber: member.protocolNumber,
-                lastHeardAge: isOwn ? .zero : word?.heardAt.map { max(.zero, now - $0) },
+                lastHeardAge: isOwn ? .zero : heard?.heardAt.map { max(.zero, now - $0) },
                 goneAge: member.goneSince.map { max(.zero, now - $0) },
                 inFlight: Int(load.inFlight),
                 connections: Int(load.connections),
                 accepted: Int(load.accepted),
-                requestsPerSecond: isOwn ? ownRate : word?.requestsPerSecond ?? 0,
+                requestsPerSecond: isOwn ? ownRate : heard?.requestsPerSecond ?? 0,
                 isOwn: isOwn
             )
         }

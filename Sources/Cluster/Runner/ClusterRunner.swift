@@ -47,7 +47,7 @@ final class ClusterRunner: @unchecked Sendable {
 
     var view: ClusterView?
     /// What each member of the last view has sent to this node, by name.
-    var heard: [String: MemberWord] = [:]
+    var heard: [String: MemberLoad] = [:]
     var isJoined = false
     /// How often connections were closed without an answer, by the members' addresses.
     var unanswered: [PeerAddress: Int] = [:]

@@ -34,7 +34,7 @@ struct HeldList<Value: Sendable & Equatable>: Sendable {
     /// last one.
     ///
     /// - Returns: Whether the list in use has changed, or this is the first result or the first list.
-    mutating func take(
+    mutating func receive(
         _ answer: NameAnswer<Value>,
         or told: AgedList<Value>? = nil,
         at now: ContinuousClock.Instant,

@@ -97,7 +97,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// time.
     ///
     /// `own`: The bounds of this list's ``interval``, where they are not those of all.
-    mutating func take(
+    mutating func receive(
         _ answer: NameAnswer<Value>,
         or told: AgedList<Value>? = nil,
         for key: Key,
@@ -107,7 +107,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     ) -> ListOutcome {
         guard var list = lists[key] else { return ListOutcome() }
         let before = list.held
-        let isOther = list.held.take(answer, or: told, at: now, hold: hold)
+        let isOther = list.held.receive(answer, or: told, at: now, hold: hold)
         list.failures += list.held.trouble == nil ? 0 : 1
         list.failuresInRow = list.held.trouble?.isAnswer == false ? list.failuresInRow + 1 : 0
         list.due = now + wait(after: answer, failures: list.failuresInRow, chance: chance, within: own ?? interval)

@@ -4,7 +4,7 @@ package import Base
 /// Looks up names, by name servers or in another way.
 package protocol NameLookup: Sendable {
     /// Applies new settings, as after a reload.
-    func adopt(_ settings: Configuration.ResolverSettings)
+    func apply(_ settings: Configuration.ResolverSettings)
     /// Finds the addresses of a host, of both families, each once, in an order that does not change from answer to answer.
     func addresses(of name: String) async -> NameAnswer<ScopedAddress>
     /// Finds the SRV records of a name.
@@ -15,7 +15,7 @@ package protocol NameLookup: Sendable {
 
 extension NameLookup {
     /// Does nothing by default, for implementations without settings.
-    package func adopt(_ settings: Configuration.ResolverSettings) {}
+    package func apply(_ settings: Configuration.ResolverSettings) {}
 
     /// Knows no aliases by default.
     package func alias(of name: String) async -> String? { nil }

@@ -51,7 +51,7 @@ package final class Resolver: NameLookup {
     }
 
     /// Applies new settings from the next question on.
-    package func adopt(_ settings: Configuration.ResolverSettings) {
+    package func apply(_ settings: Configuration.ResolverSettings) {
         self.settings.withLock { $0 = settings }
     }
 

@@ -24,7 +24,7 @@ struct KnownLists: Sendable {
     }
 
     /// Applies new settings; known lists are kept.
-    mutating func adopt(_ settings: Configuration.ResolverSettings) {
+    mutating func apply(_ settings: Configuration.ResolverSettings) {
         let new = KnownLists(settings)
         (hosts.interval, hosts.hold) = (new.hosts.interval, new.hosts.hold)
         (services.interval, services.hold) = (new.services.interval, new.services.hold)

@@ -38,7 +38,7 @@ final class RemoteLists: Sendable {
     /// Forgets all lists but those of a configuration.
     ///
     /// - Returns: Those that are to be fetched in another way from now on.
-    func adopt(_ configuration: Configuration) -> [RemotePlace] {
+    func apply(_ configuration: Configuration) -> [RemotePlace] {
         var lists: [RemotePlace: Pool.RemoteList] = [:]
         for pool in configuration.pools {
             for case .url(let list) in pool.sources.map(\.kind) {

@@ -24,7 +24,7 @@ struct OpinionTable: Sendable {
     ///   - trust: For how long an opinion from the member itself is not replaced by these, which another member passed on; nil
     ///     when these come from the member itself, in order.
     /// - Returns: The opinions that were newer than the known ones.
-    mutating func take(_ opinions: [Opinion], now: Duration, max: Int, after trust: Duration?) -> [Opinion] {
+    mutating func receive(_ opinions: [Opinion], now: Duration, max: Int, after trust: Duration?) -> [Opinion] {
         opinions.filter { opinion in
             let checkedAt = now - .milliseconds(Int64(opinion.ageMilliseconds))
             if let old = held[opinion.key] {

@@ -19,7 +19,7 @@ struct OwnLoad: Sendable {
     private var clientTable = RollingTable()
 
     /// Replaces the node's load.
-    mutating func take(_ report: LoadReport) {
+    mutating func update(_ report: LoadReport) {
         self.report = report
         rateTable.update(count: report.rates.count, keepsVanished: true) {
             (report.rates[$0].key.rawValue, UInt64(report.rates[$0].milliPerSecond))
@@ -38,7 +38,7 @@ struct OwnLoad: Sendable {
     ///   - opinions: All of them.
     ///   - now: The monotonic time.
     ///   - max: How many count at most; more are left out.
-    mutating func take(_ opinions: [Opinion], now: Duration, max: Int) {
+    mutating func update(_ opinions: [Opinion], now: Duration, max: Int) {
         self.opinions = opinions.count > max ? Array(opinions.prefix(max)) : opinions
         opinionsAt = now
         let taken = self.opinions

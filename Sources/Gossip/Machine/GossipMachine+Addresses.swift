@@ -1,7 +1,7 @@
 /// Which addresses members are reached at, this node included.
 extension GossipMachine {
     /// This node's addresses have changed: it announces them under the same identity, with a higher refutation counter.
-    mutating func take(_ addresses: [PeerAddress]) {
+    mutating func setOwn(_ addresses: [PeerAddress]) {
         guard taken == nil, life != .left, let first = addresses.first else { return }
         var record = ownRecord
         record.address = first
@@ -19,7 +19,7 @@ extension GossipMachine {
     mutating func completeAddresses(_ slot: Int, by record: MemberRecord) {
         let entry = table.entries[slot]
         guard record.incarnation == entry.incarnation, record.others != nil, !entry.hasAllAddresses else { return }
-        table.entries[slot].take(addressesOf: record, versions: table.versions)
+        table.entries[slot].use(addressesOf: record, versions: table.versions)
         isViewStale = true
     }
 
@@ -28,7 +28,7 @@ extension GossipMachine {
     /// This suggests a fault of this node, not of the member. If the member has another address that this node can send to, such
     /// as one of the other IP version, that one is used.
     mutating func sendFailed(to address: PeerAddress) {
-        if sendFailures.take(at: time) { localHealth.fail() }
+        if sendFailures.allow(at: time) { localHealth.fail() }
         for slot in table.living where table.entries[slot].address == address {
             let other = table.entries[slot].addresses.first { $0 != address && table.versions.reach($0) }
             if let other { table.entries[slot].address = other }
@@ -46,7 +46,7 @@ extension GossipMachine {
     }
 
     /// A member has answered at another address than the one in use: use that.
-    mutating func take(_ detour: Detour) {
+    mutating func apply(_ detour: Detour) {
         let entry = table.entries[detour.slot]
         // The member may have advertised other addresses since the ping.
         guard entry.identity.epoch == detour.epoch, entry.isAt(detour.address) else { return }

@@ -126,7 +126,7 @@ extension GossipMachine {
     }
 
     /// This node's facts have changed: announces them.
-    mutating func take(_ facts: NodeFacts) {
+    mutating func setOwn(_ facts: NodeFacts) {
         guard taken == nil, life != .left, facts != table.entries[0].facts else { return }
         var record = ownRecord
         record.facts = facts

@@ -41,7 +41,7 @@ extension GossipMachine {
         table.entries[slot].link.dueAt = time + settings.linkInterval * 2
         let isReachable = table.versions.reach(entry.address)
         note(.otherVersion, of: slot, passes: isReachable)
-        guard isReachable else { return tell(.otherVersion, of: slot) }
+        guard isReachable else { return report(.otherVersion, of: slot) }
         let full = sendLinkPing(to: slot, at: entry.address, size: settings.payloadMax)
         var check = LinkCheck(slot: slot, epoch: entry.identity.epoch, startedAt: time, full: full)
         if entry.link.isDoubtful(.fullPackets) { check.small = sendLinkPing(to: slot, at: entry.address) }
@@ -66,7 +66,7 @@ extension GossipMachine {
     /// - Returns: Whether it does; otherwise it may answer a probe of failure detection.
     mutating func takeLinkAck(_ sequence: UInt64, of slot: Int) -> Bool {
         if let detour = links.takeDetour(sequence, of: slot) {
-            take(detour)
+            apply(detour)
             return true
         }
         let index = links.checks.firstIndex { $0.slot == slot && ($0.full == sequence || $0.small == sequence) }
@@ -99,7 +99,7 @@ extension GossipMachine {
             table.entries[slot].link.dueAt = time + Self.doubtInterval
             return
         }
-        tell(fault, of: slot)
+        report(fault, of: slot)
     }
 
     private mutating func note(_ fault: LinkFault, of slot: Int, passes: Bool) {
@@ -109,7 +109,7 @@ extension GossipMachine {
     }
 
     /// Reports a fault to the operator, once for as long as it lasts; and to the member, which may cause it without noticing.
-    private mutating func tell(_ fault: LinkFault, of slot: Int) {
+    private mutating func report(_ fault: LinkFault, of slot: Int) {
         // A fault with all members is more likely caused by this node.
         let isEverywhere =
             table.living.count > 1 && table.living.allSatisfy { table.entries[$0].link.isDoubtful(fault) }

@@ -12,15 +12,15 @@ extension GossipMachine {
     var opinionLife: Duration { settings.refreshPeriod * Self.opinionPeriods }
 
     /// Takes in this node's load, and sends it.
-    mutating func take(_ report: LoadReport) {
-        ownLoad.take(report)
+    mutating func setOwn(_ report: LoadReport) {
+        ownLoad.update(report)
         sendLoad()
     }
 
     /// Takes in this node's opinions; they are sent with the next load report, or at once where there was none lately.
-    mutating func take(_ opinions: [Opinion]) {
+    mutating func setOwn(_ opinions: [Opinion]) {
         if opinions.count > settings.opinionsMax { note(.limitReached("opinions")) }
-        ownLoad.take(opinions, now: time, max: settings.opinionsMax)
+        ownLoad.update(opinions, now: time, max: settings.opinionsMax)
         if time - (ownLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
     }
 
@@ -116,7 +116,7 @@ extension GossipMachine {
     }
 
     /// Takes in a part of a living member's load.
-    mutating func take(_ part: LoadPart, of slot: Int) {
+    mutating func receive(_ part: LoadPart, of slot: Int) {
         var part = part
         if let last = table.entries[slot].loadSequence, part.sequence < last { return }
         if table.entries[slot].loadSequence != part.sequence { table.entries[slot].bucketUsesHeard = [] }
@@ -135,7 +135,7 @@ extension GossipMachine {
         let identity = table.entries[slot].identity
         effects.append(.load(from: identity, part.report))
         guard !part.opinions.isEmpty else { return }
-        _ = table.entries[slot].opinions.take(part.opinions, now: time, max: settings.opinionsMax, after: nil)
+        _ = table.entries[slot].opinions.receive(part.opinions, now: time, max: settings.opinionsMax, after: nil)
         effects.append(.opinions(from: identity, part.opinions))
     }
 
@@ -147,11 +147,11 @@ extension GossipMachine {
     }
 
     /// Takes in a member's opinions that another member passed on.
-    mutating func take(_ opinions: [Opinion], of owner: MemberIdentity) {
+    mutating func receive(_ opinions: [Opinion], of owner: MemberIdentity) {
         guard let slot = table.slot(of: owner.name), slot > 0, table.entries[slot].isLiving,
             table.entries[slot].identity == owner
         else { return }
-        let newer = table.entries[slot].opinions.take(
+        let newer = table.entries[slot].opinions.receive(
             opinions,
             now: time,
             max: settings.opinionsMax,

@@ -81,7 +81,7 @@ extension GossipMachine {
             return
         }
         if sender.epoch < own.epoch, taken == nil {
-            guard introductions.take(at: time) else { return }
+            guard introductions.allow(at: time) else { return }
             var writer = PayloadWriter(limit: min(settings.payloadMax, payload.count))
             writer.member(ownRecord)
             return send(writer, to: source)

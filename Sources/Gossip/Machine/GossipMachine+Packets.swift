@@ -89,7 +89,7 @@ extension GossipMachine {
             // The packet's source has the interface of a link-local address, which the record lacks.
             record.address = packet.source
         }
-        take(record, from: packet.sender, isTransfer: false)
+        receive(record, from: packet.sender, isTransfer: false)
         return true
     }
 
@@ -112,7 +112,7 @@ extension GossipMachine {
                 note(.limitReached("relayed load"))
             }
         }
-        take(part, of: slot)
+        receive(part, of: slot)
         return true
     }
 
@@ -167,7 +167,7 @@ extension GossipMachine {
     ///   - source: Where the sender is.
     ///   - size: Bytes of its packet; the question is not longer.
     mutating func introduce(to source: PeerAddress, size: Int) {
-        guard introductions.take(at: time) else { return }
+        guard introductions.allow(at: time) else { return }
         var writer = PayloadWriter(limit: min(size, settings.payloadMax))
         writer.ping(Ping(sequence: nextSequence(), target: .anyone, wantsRecord: true))
         guard writer.bytes.count <= size else { return }

@@ -62,7 +62,7 @@ extension GossipMachine {
             let end = survey.members[index].end
             if end.nameHash == ownHash {
                 survey.ask(index)
-                survey.take(findPaths(for: survey.request), of: ownHash, now: time)
+                survey.receive(findPaths(for: survey.request), of: ownHash, now: time)
                 continue
             }
             guard exchanges.count < Self.pathExchangesMax else { break }

@@ -29,7 +29,7 @@ extension GossipMachine {
     ///   - record: The record.
     ///   - sender: The member that sent it.
     ///   - isTransfer: Whether it came in a state transfer, which may be old.
-    mutating func take(_ record: MemberRecord, from sender: MemberIdentity, isTransfer: Bool) {
+    mutating func receive(_ record: MemberRecord, from sender: MemberIdentity, isTransfer: Bool) {
         guard record.identity.name != own.name else {
             if record.isClosed, record.identity == own { hearClosed(from: sender) }
             return takeOwn(record)
@@ -61,7 +61,7 @@ extension GossipMachine {
             guard record.incarnation >= entry.incarnation, entry.state != .left else { return }
             // An operator had this member forgotten at another node, perhaps one that is cut off; it is alive here, so it is told
             // and can refute that.
-            if entry.isLiving, isFarewell(record) { return tell(slot, of: record) }
+            if entry.isLiving, isFarewell(record) { return notify(slot, of: record) }
             change(slot, to: record)
             spread(slot)
         }
@@ -110,7 +110,7 @@ extension GossipMachine {
         guard record.incarnation >= entry.incarnation else { return }
         if entry.isHeard(since: time - settings.probePeriod) {
             // Others do not hear the member, but this node does: it is told of the suspicion, so that it can refute it.
-            return tell(slot, of: record)
+            return notify(slot, of: record)
         }
         if record.incarnation > entry.incarnation {
             var next = record
@@ -130,7 +130,7 @@ extension GossipMachine {
             change(slot, to: record)
             return spread(slot)
         }
-        if entry.isHeard(since: time - settings.probePeriod) { return tell(slot, of: record) }
+        if entry.isHeard(since: time - settings.probePeriod) { return notify(slot, of: record) }
         if isTransfer {
             // The transferred state may be old, or from the other side of a partition, so the member gets time to refute.
             accuse(slot, incarnation: record.incarnation, accuser: record.accuser)
@@ -141,7 +141,7 @@ extension GossipMachine {
     }
 
     /// Sends a member a record about itself, at a bounded rate.
-    private mutating func tell(_ slot: Int, of record: MemberRecord) {
+    private mutating func notify(_ slot: Int, of record: MemberRecord) {
         guard table.entries[slot].nextAccusation <= time else { return }
         table.entries[slot].nextAccusation = time + settings.probePeriod
         var writer = PayloadWriter(limit: settings.payloadMax)

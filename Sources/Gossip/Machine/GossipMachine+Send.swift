@@ -70,7 +70,7 @@ extension GossipMachine {
         isForced: Bool = false,
         for number: UInt8 = GossipProtocol.first
     ) {
-        guard life != .idle, broadcasts.take(at: time) || isForced else { return }
+        guard life != .idle, broadcasts.allow(at: time) || isForced else { return }
         var writer = PayloadWriter(limit: settings.payloadMax)
         guard writer.append(message: message) else { return }
         for slot in broadcastTargets() where understood(by: slot) >= number {
@@ -141,6 +141,6 @@ extension GossipMachine {
 
     /// Tells an operator something, at a bounded rate.
     mutating func note(_ note: GossipNote) {
-        if notes.take(note, at: time) { effects.append(.note(note)) }
+        if notes.allow(note, at: time) { effects.append(.note(note)) }
     }
 }

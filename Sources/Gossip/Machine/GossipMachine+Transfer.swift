@@ -174,8 +174,8 @@ extension GossipMachine {
             let isAlive = entry.isLiving && entry.identity == sender && entry.identity.epoch == epoch
             endStreamProbe(id, slot: slot, isAlive: isAlive)
         case .path(let name): paths.check?.endStream(to: name, passes: Mixing.hash(sender.name) == name)
-        case .survey(let name): paths.survey?.take(content.pathAnswer, of: name, now: time)
-        case .names(let name, let search): names.take(content.nameAnswers, of: name, in: search, now: time)
+        case .survey(let name): paths.survey?.receive(content.pathAnswer, of: name, now: time)
+        case .names(let name, let search): names.receive(content.nameAnswers, of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(content.certificates, of: name))
         case .link: endLinkStream(id, isAnswered: true)
         case .sync, .revive: break
@@ -190,8 +190,8 @@ extension GossipMachine {
             digestWatch.transferFailed()
             repeatDecisions()
         case .path(let name): paths.check?.endStream(to: name, passes: false)
-        case .survey(let name): paths.survey?.take(nil, of: name, now: time)
-        case .names(let name, let search): names.take([:], of: name, in: search, now: time)
+        case .survey(let name): paths.survey?.receive(nil, of: name, now: time)
+        case .names(let name, let search): names.receive([:], of: name, in: search, now: time)
         case .certificates(let name): effects.append(.certificates(nil, of: name))
         case .link: endLinkStream(pending.id, isAnswered: false)
         case .revive: break
@@ -225,14 +225,14 @@ extension GossipMachine {
                 guard let head = reader.memberHead(), matters(head, from: sender),
                     let record = reader.member(after: head)
                 else { continue }
-                take(record, from: sender, isTransfer: true)
+                receive(record, from: sender, isTransfer: true)
             case .override: receive(reader.decision(.override, wall: wall))
             case .addition:
                 let addition = reader.decision(.addition, wall: wall)
                 receive(addition)
                 content.additions &+= addition?.hash ?? 0
             case .opinions:
-                if let owner = reader.identity(), let opinions = reader.opinions() { take(opinions, of: owner) }
+                if let owner = reader.identity(), let opinions = reader.opinions() { receive(opinions, of: owner) }
             default: break
             }
         }

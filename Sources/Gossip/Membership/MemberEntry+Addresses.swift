@@ -19,7 +19,7 @@ extension MemberEntry {
     ///
     /// The address in use stays as long as the member advertises it. If the record lacks the other addresses, the known ones stay
     /// too: they are likely right, and the member itself will announce them.
-    mutating func take(addressesOf record: MemberRecord, versions: IPVersions) {
+    mutating func use(addressesOf record: MemberRecord, versions: IPVersions) {
         advertised = record.address
         if let told = record.others {
             others = told

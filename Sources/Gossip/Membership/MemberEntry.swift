@@ -62,7 +62,7 @@ struct MemberEntry: Sendable {
         facts = record.facts
         accuser = record.accuser
         since = record.state.isLiving ? now : now - .seconds(Int64(clamping: record.ageSeconds))
-        take(addressesOf: record, versions: versions)
+        use(addressesOf: record, versions: versions)
     }
 
     var isLiving: Bool { state.isLiving && !isForgotten }

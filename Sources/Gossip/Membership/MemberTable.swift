@@ -104,7 +104,7 @@ struct MemberTable: Sendable {
             entries[slot] = entry
         } else {
             entries[slot].incarnation = record.incarnation
-            entries[slot].take(addressesOf: record, versions: versions)
+            entries[slot].use(addressesOf: record, versions: versions)
             entries[slot].facts = record.facts
             entries[slot].accuser = record.accuser
             if old.state != record.state {

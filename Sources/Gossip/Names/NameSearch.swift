@@ -67,7 +67,7 @@ struct NameSearch: Sendable {
     ///   - member: The hash of the member's name.
     ///   - number: The ``number`` when it was asked.
     ///   - now: The monotonic time.
-    mutating func take(_ lists: [NameList.Question: NameList], of member: UInt64, in number: Int, now: Duration) {
+    mutating func receive(_ lists: [NameList.Question: NameList], of member: UInt64, in number: Int, now: Duration) {
         guard number == self.number, pending.remove(member) != nil else { return }
         for index in open.indices {
             guard let list = lists[open[index].question] else { continue }

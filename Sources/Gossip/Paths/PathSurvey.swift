@@ -59,7 +59,7 @@ struct PathSurvey: Sendable {
     ///   - answer: The answer; nil when there was none.
     ///   - name: The hash of the name of the member that was asked.
     ///   - now: The monotonic time.
-    mutating func take(_ answer: PathAnswer?, of name: UInt64, now: Duration) {
+    mutating func receive(_ answer: PathAnswer?, of name: UInt64, now: Duration) {
         guard let index = members.firstIndex(where: { $0.end.nameHash == name && $0.isAsked }) else { return }
         members[index].isAsked = false
         members[index].nextQuestion = now + (members[index].found.isEmpty ? Self.firstPause : Self.pause)

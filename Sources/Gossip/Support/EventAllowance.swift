@@ -20,7 +20,7 @@ struct EventAllowance: Sendable {
     ///
     /// - Parameter now: The monotonic time.
     /// - Returns: Whether there was one.
-    mutating func take(at now: Duration) -> Bool {
+    mutating func allow(at now: Duration) -> Bool {
         if tokens < burst {
             tokens = min(burst, tokens + (now - updated).seconds * perSecond)
         }

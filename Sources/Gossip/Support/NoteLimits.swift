@@ -13,7 +13,7 @@ struct NoteLimits: Sendable {
     ///   - note: The note.
     ///   - now: The monotonic time.
     /// - Returns: Whether it may.
-    mutating func take(_ note: GossipNote, at now: Duration) -> Bool {
+    mutating func allow(_ note: GossipNote, at now: Duration) -> Bool {
         switch note {
         case .limitReached(let text):
             if let last = limits[text], now - last < Self.limitPause { return false }
@@ -23,8 +23,8 @@ struct NoteLimits: Sendable {
             }
             limits[text] = now
             return true
-        case .malformed: return malformed.take(at: now)
-        default: return events.take(at: now)
+        case .malformed: return malformed.allow(at: now)
+        default: return events.allow(at: now)
         }
     }
 }

@@ -132,7 +132,7 @@ final class Worker: @unchecked Sendable {
         }
         for (name, pool) in old where new[name] !== pool { pool.retire(successor: new[name]) }
         for pool in self.pools where old[pool.shared.settings.name] !== pool { pool.leaveDeadBackends() }
-        self.streams.adopt(new)
+        self.streams.apply(new)
         for listener in self.listeners { listener.streamCounters.keep(self.pools) }
     }
 

@@ -111,7 +111,7 @@ struct LoopBackends {
     /// Takes over another list.
     ///
     /// - Returns: Those that have left.
-    mutating func adopt(_ roster: PoolRoster) -> [LoopBackend] {
+    mutating func apply(_ roster: PoolRoster) -> [LoopBackend] {
         let before = self.present
         // The list knows the indices in the one before it, which mostly is the present one.
         let isNext = roster.number == self.number + 1

@@ -64,7 +64,7 @@ final class LoopPool: @unchecked Sendable {
         let roster = self.snapshot.roster
         self.snapshot = snapshot
         if snapshot.roster !== roster {
-            for backend in self.list.adopt(snapshot.roster) { self.part(with: backend) }
+            for backend in self.list.apply(snapshot.roster) { self.part(with: backend) }
         }
         let wasCalm = self.isCalm
         self.isCalm = snapshot.isCalm

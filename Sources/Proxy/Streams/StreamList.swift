@@ -46,8 +46,8 @@ final class StreamList {
     }
 
     /// Takes over new pools, by name: streams go on at their backends, and count in the new pools.
-    func adopt(_ pools: [String: LoopPool]) {
-        for stream in self.all() { stream.adopt(pools) }
+    func apply(_ pools: [String: LoopPool]) {
+        for stream in self.all() { stream.apply(pools) }
     }
 }
 
@@ -60,7 +60,7 @@ extension StreamConnection {
     /// Moves a stream to the pool that a reload has put in the place of its own.
     ///
     /// A stream whose pool or backend is gone stays with the old one until it ends; one that waits was moved already.
-    fileprivate func adopt(_ pools: [String: LoopPool]) {
+    fileprivate func apply(_ pools: [String: LoopPool]) {
         guard self.lease != nil, let pool = self.pool, let successor = pools[pool.settings.name], successor !== pool,
             let own = self.backend?.shared, let backend = successor.backends.first(where: { $0.shared === own })
         else { return }

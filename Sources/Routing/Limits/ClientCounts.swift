@@ -9,7 +9,7 @@ import Synchronization
 /// half of a share at some node, so all nodes know its sum by then.
 package final class ClientCounts: Sendable {
     /// What a node tells others of a client.
-    package struct Word: Sendable, Equatable {
+    package struct Report: Sendable, Equatable {
         /// The client's key, the same on all nodes.
         package var key: UInt64
         /// Its connections at the node.
@@ -37,7 +37,7 @@ package final class ClientCounts: Sendable {
     /// How many nodes share the limits, this one included.
     private let nodes = Atomic(1)
     /// By node, what it told of each client.
-    private let heard = Mutex<[String: [UInt64: Word]]>([:])
+    private let heard = Mutex<[String: [UInt64: Report]]>([:])
 
     /// No client has a connection.
     package init() {}
@@ -68,28 +68,28 @@ package final class ClientCounts: Sendable {
     /// What the other nodes are to know now; clients that it lacks have nothing here that matters to them.
     ///
     /// `most`: The most clients to return; those with the fewest connections are left out.
-    package func words(atMost most: Int) -> [Word] {
+    package func reports(atMost most: Int) -> [Report] {
         let nodes = self.nodes.load(ordering: .relaxed)
         guard nodes > 1 else { return [] }
-        var words: [Word] = []
-        for shard in self.shards { shard.clients.withLock { $0.tell(&words, nodes: nodes) } }
-        guard words.count > most else { return words }
-        words.sort { $0.count > $1.count }
+        var reports: [Report] = []
+        for shard in self.shards { shard.clients.withLock { $0.report(&reports, nodes: nodes) } }
+        guard reports.count > most else { return reports }
+        reports.sort { $0.count > $1.count }
         // In the order of before, in which most of them stay from one report to the next.
-        return words.prefix(most).sorted { $0.key < $1.key }
+        return reports.prefix(most).sorted { $0.key < $1.key }
     }
 
     /// Another node has told of some clients: absolute numbers, 0 for those that matter no more.
-    package func hear(_ words: [Word], from node: String) {
-        guard !words.isEmpty else { return }
+    package func receive(_ reports: [Report], from node: String) {
+        guard !reports.isEmpty else { return }
         self.heard.withLock { heard in
             // Taken out, since it would be copied otherwise.
             var known = heard.removeValue(forKey: node) ?? [:]
-            for word in words {
-                let (before, after) = (known[word.key], word.count > 0 ? word : nil)
+            for report in reports {
+                let (before, after) = (known[report.key], report.count > 0 ? report : nil)
                 guard before != after, before != nil || known.count < Self.heardMax else { continue }
-                known[word.key] = after
-                self.replace(before, by: after, of: word.key)
+                known[report.key] = after
+                self.replace(before, by: after, of: report.key)
             }
             if !known.isEmpty { heard[node] = known }
         }
@@ -98,11 +98,13 @@ package final class ClientCounts: Sendable {
     /// Another node has ended, and its connections with it.
     package func forget(_ node: String) {
         self.heard.withLock { heard in
-            for word in (heard.removeValue(forKey: node) ?? [:]).values { self.replace(word, by: nil, of: word.key) }
+            for report in (heard.removeValue(forKey: node) ?? [:]).values {
+                self.replace(report, by: nil, of: report.key)
+            }
         }
     }
 
-    private func replace(_ old: Word?, by new: Word?, of key: UInt64) {
+    private func replace(_ old: Report?, by new: Report?, of key: UInt64) {
         let nodes = self.nodes.load(ordering: .relaxed)
         self.shard(of: key).clients.withLock { $0.replace(old, by: new, of: key, nodes: nodes) }
     }

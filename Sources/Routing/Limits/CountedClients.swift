@@ -81,7 +81,7 @@ struct CountedClients: Sendable {
     }
 
     /// Appends what others are told, and forgets those that matter no more.
-    mutating func tell(_ words: inout [ClientCounts.Word], nodes: Int) {
+    mutating func report(_ reports: inout [ClientCounts.Report], nodes: Int) {
         guard !self.told.isEmpty else { return }
         let keys = self.told
         self.told.removeAll(keepingCapacity: true)
@@ -90,7 +90,7 @@ struct CountedClients: Sendable {
             let client = self.clients.values[index]
             if client.matters(nodes) {
                 self.told.append(key)
-                words.append(.init(key: key, count: client.own, asks: client.isNotable(nodes)))
+                reports.append(.init(key: key, count: client.own, asks: client.isNotable(nodes)))
             } else {
                 self.clients.values[index].isTold = false
                 self.removeIfGone(index)
@@ -99,7 +99,7 @@ struct CountedClients: Sendable {
     }
 
     /// Another node tells something else of a client than before; nil stands for nothing.
-    mutating func replace(_ old: ClientCounts.Word?, by new: ClientCounts.Word?, of key: UInt64, nodes: Int) {
+    mutating func replace(_ old: ClientCounts.Report?, by new: ClientCounts.Report?, of key: UInt64, nodes: Int) {
         var client = self.clients[key] ?? Client()
         client.others += Int(new?.count ?? 0) - Int(old?.count ?? 0)
         if new?.asks == true { client.askers += 1 }

@@ -33,7 +33,7 @@ struct SiblingTableTests {
     /// The table after all have said at a time that they accept.
     private func speaking(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
         var table = table(members, at: time)
-        table.tell(1, at: time)
+        table.report(1, at: time)
         for member in members { table.hear(1, from: member.identity, at: time) }
         return table
     }
@@ -58,9 +58,9 @@ struct SiblingTableTests {
         var table = table(members)
         table.hear(1, from: members[1].identity, at: .zero)
         #expect(table.part(at: .zero) == .alone)
-        table.tell(0, at: .zero)
+        table.report(0, at: .zero)
         #expect(table.part(at: .zero) == .alone)
-        table.tell(1, at: .zero)
+        table.report(1, at: .zero)
         #expect(table.part(at: .zero) == .takes)
     }
 
@@ -69,7 +69,7 @@ struct SiblingTableTests {
         let members = [try member("a", isDraining: true), try member("b")]
         var table = speaking(members)
         for step in 1...10 {
-            table.tell(1, at: .milliseconds(100 * step))
+            table.report(1, at: .milliseconds(100 * step))
             #expect(table.part(at: .milliseconds(100 * step)) == (step <= 5 ? .leaves : .alone))
         }
         table.hear(1, from: members[1].identity, at: .seconds(1))

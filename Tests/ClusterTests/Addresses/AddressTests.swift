@@ -166,13 +166,13 @@ struct SeedBookTests {
         var book = SeedBook(self.seeds)
         #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
         #expect(book.isIncomplete)
-        let missing = book.take(
+        let missing = book.receive(
             .init(addresses: [.failure(Failure(text: "x")), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
         #expect(missing.map(\.reason) == ["x", "y"])
         #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
-        _ = book.take(
+        _ = book.receive(
             .init(addresses: [.success([try self.peer("10.0.0.2")]), .failure(Failure(text: "y"))], hostAddresses: []),
             now: .zero
         )
@@ -183,14 +183,14 @@ struct SeedBookTests {
     @Test("what was known stays when a name is not found any more, and changes when it moves")
     func remembers() throws {
         var book = SeedBook(self.seeds)
-        _ = book.take(
+        _ = book.receive(
             .init(
                 addresses: [.success([try self.peer("10.0.0.2")]), .success([try self.peer("10.0.0.3")])],
                 hostAddresses: []
             ),
             now: .zero
         )
-        _ = book.take(
+        _ = book.receive(
             .init(addresses: [.failure(Failure(text: "x")), .success([try self.peer("10.0.0.4")])], hostAddresses: []),
             now: .zero
         )
@@ -201,9 +201,9 @@ struct SeedBookTests {
     func leavesOut() throws {
         var book = SeedBook(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
-        _ = book.take(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
+        _ = book.receive(.init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []), now: .zero)
         #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2")])
-        _ = book.take(
+        _ = book.receive(
             .init(addresses: [.success([addresses[0]]), .success([addresses[0]])], hostAddresses: []),
             now: .zero
         )
@@ -214,9 +214,12 @@ struct SeedBookTests {
     func ownSeed() throws {
         var book = SeedBook(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
-        _ = book.take(.init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]), now: .zero)
+        _ = book.receive(
+            .init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]),
+            now: .zero
+        )
         #expect(book.isHere(own) && !book.isHere(other))
-        _ = book.take(.init(addresses: [.success([own]), .success([other])], hostAddresses: []), now: .zero)
+        _ = book.receive(.init(addresses: [.success([own]), .success([other])], hostAddresses: []), now: .zero)
         #expect(book.isHere(own) && !book.isHere(other))
     }
 

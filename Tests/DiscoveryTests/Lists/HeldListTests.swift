@@ -12,7 +12,7 @@ struct HeldListTests {
     private func values(_ answers: [(Int, NameAnswer<Int>)], hold: ListHold = hold) -> [[Int]] {
         var list = HeldList<Int>()
         return answers.map { second, answer in
-            _ = list.take(answer, at: Self.start + .seconds(second), hold: hold)
+            _ = list.receive(answer, at: Self.start + .seconds(second), hold: hold)
             return list.values
         }
     }
@@ -51,7 +51,7 @@ struct HeldListTests {
         var list = HeldList<Int>()
         #expect(!list.isKnown)
         func changes(with answer: NameAnswer<Int>) -> Bool {
-            list.take(answer, at: Self.start, hold: Self.hold)
+            list.receive(answer, at: Self.start, hold: Self.hold)
         }
         #expect(changes(with: Self.failed), "that something is known is a change")
         #expect(list.trouble == ListTrouble(reason: "silence", isAnswer: false))

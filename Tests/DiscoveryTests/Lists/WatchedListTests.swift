@@ -19,7 +19,7 @@ struct WatchedListTests {
         var lists = watched()
         for answer in answers {
             _ = lists.begin(at: start + .seconds(100), limit: 1)
-            _ = lists.take(answer, for: "a", at: start, chance: chance)
+            _ = lists.receive(answer, for: "a", at: start, chance: chance)
         }
         for tenths in 0..<2_000 where lists.begin(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
             return Double(tenths) / 10
@@ -62,11 +62,11 @@ struct WatchedListTests {
     func hurry() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.take(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
         lists.hurry("a", at: start + .milliseconds(100))
         #expect(lists.begin(at: start + .milliseconds(999), limit: 1) == [])
         #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
-        _ = lists.take(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), chance: 0)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), chance: 0)
         lists.hurry("a", at: start + .seconds(5))
         #expect(lists.begin(at: start + .seconds(5), limit: 1) == ["a"])
     }
@@ -76,9 +76,9 @@ struct WatchedListTests {
         var lists = watched(["a", "b"])
         lists.need(["c"], for: "other", at: start)
         _ = lists.begin(at: start, limit: 3)
-        _ = lists.take(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
         let nothing = NameAnswer<Int>.none(reason: "", lifetime: .seconds(60))
-        for key in ["b", "c"] { _ = lists.take(nothing, for: key, at: start, chance: 0) }
+        for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, chance: 0) }
         lists.hurryEmpty(of: "pool", at: start)
         #expect(lists.begin(at: start + .seconds(1), limit: 3) == ["b"])
     }
@@ -87,7 +87,7 @@ struct WatchedListTests {
     func shared() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.take(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
+        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, chance: 0)
         lists.hurry("a", at: start)
         lists.need(["a"], for: "other", at: start)
         #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
@@ -96,16 +96,16 @@ struct WatchedListTests {
     @Test("operators hear of each cause once")
     func news() {
         var lists = watched()
-        func take(_ answer: NameAnswer<Int>, at second: Int) -> ListNews? {
-            lists.take(answer, for: "a", at: start + .seconds(second), chance: 0).news
+        func receive(_ answer: NameAnswer<Int>, at second: Int) -> ListNews? {
+            lists.receive(answer, for: "a", at: start + .seconds(second), chance: 0).news
         }
-        #expect(take(.failed(reason: "x"), at: 0) == .trouble("x", kept: 0))
-        #expect(take(.failed(reason: "x"), at: 1) == nil)
-        #expect(take(.found([1, 2], lifetime: .zero), at: 2) == .recovered)
-        #expect(take(.found([1], lifetime: .zero), at: 3) == nil)
-        #expect(take(.none(reason: "y", lifetime: .zero), at: 4) == .trouble("y", kept: 1))
-        #expect(take(.none(reason: "y", lifetime: .zero), at: 5) == nil)
-        #expect(take(.none(reason: "y", lifetime: .zero), at: 64) == .trouble("y", kept: 0), "the list has run out")
+        #expect(receive(.failed(reason: "x"), at: 0) == .trouble("x", kept: 0))
+        #expect(receive(.failed(reason: "x"), at: 1) == nil)
+        #expect(receive(.found([1, 2], lifetime: .zero), at: 2) == .recovered)
+        #expect(receive(.found([1], lifetime: .zero), at: 3) == nil)
+        #expect(receive(.none(reason: "y", lifetime: .zero), at: 4) == .trouble("y", kept: 1))
+        #expect(receive(.none(reason: "y", lifetime: .zero), at: 5) == nil)
+        #expect(receive(.none(reason: "y", lifetime: .zero), at: 64) == .trouble("y", kept: 0), "the list has run out")
         #expect(lists["a"]?.failures == 5)
     }
 
@@ -113,13 +113,13 @@ struct WatchedListTests {
     func unused() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
-        _ = lists.take(.found([1], lifetime: .zero), for: "a", at: start, chance: 0)
+        _ = lists.receive(.found([1], lifetime: .zero), for: "a", at: start, chance: 0)
         lists.need([], for: "pool", at: start)
         #expect(lists.areKnown)
         #expect(lists.begin(at: start + .seconds(30), limit: 1) == [])
         lists.need(["a"], for: "other", at: start + .seconds(30))
         #expect(lists["a"]?.held.values == [1])
-        #expect(lists.take(.found([2], lifetime: .zero), for: "a", at: start, chance: 0).pools == ["other"])
+        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, chance: 0).pools == ["other"])
         lists.need([], for: "other", at: start + .seconds(40))
         _ = lists.begin(at: start + .seconds(101), limit: 1)
         #expect(lists["a"]?.held.values == nil)

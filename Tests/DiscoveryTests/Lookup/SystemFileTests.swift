@@ -51,7 +51,7 @@ import Testing
         )
         var settings = Configuration.ResolverSettings()
         settings.servers = [other.endpoint]
-        site.resolver.adopt(settings)
+        site.resolver.apply(settings)
         #expect(
             await site.addresses(of: "known.test") == .found(addresses("10.0.0.8"), lifetime: .seconds(60))
         )

@@ -12,7 +12,7 @@ struct MemberListTests {
     /// Takes a failure at a second, beside a list that was this old then.
     private func fail(_ list: inout HeldList<Int>, at second: Int, _ values: [Int], age: Int) {
         let told = values.isEmpty ? nil : AgedList(values: values, age: .seconds(age))
-        _ = list.take(Self.failed, or: told, at: Self.start + .seconds(second), hold: Self.hold)
+        _ = list.receive(Self.failed, or: told, at: Self.start + .seconds(second), hold: Self.hold)
     }
 
     @Test("a younger list takes the place of the last one, and an older one does not")
@@ -26,7 +26,7 @@ struct MemberListTests {
         fail(&list, at: 10, [3], age: 39)
         #expect(list.values == [3])
         #expect(list.aged(at: Self.start + .seconds(20)) == AgedList(values: [3], age: .seconds(49)))
-        _ = list.take(.found([4], lifetime: .zero), at: Self.start + .seconds(20), hold: Self.hold)
+        _ = list.receive(.found([4], lifetime: .zero), at: Self.start + .seconds(20), hold: Self.hold)
         #expect(list.values == [4] && list.trouble == nil)
     }
 

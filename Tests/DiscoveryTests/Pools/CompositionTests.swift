@@ -22,18 +22,18 @@ struct CompositionTests {
             lists.files.need(Set(files.keys), for: "", at: now)
             for (name, texts) in hosts {
                 let found = NameAnswer.found(texts.compactMap { ScopedAddress($0) }, lifetime: .zero)
-                _ = lists.hosts.take(found, for: name, at: now, chance: 0)
+                _ = lists.hosts.receive(found, for: name, at: now, chance: 0)
             }
             for (name, records) in services {
-                _ = lists.services.take(.found(records, lifetime: .zero), for: name, at: now, chance: 0)
+                _ = lists.services.receive(.found(records, lifetime: .zero), for: name, at: now, chance: 0)
             }
             for (name, backends) in files {
-                _ = lists.files.take(.found(backends, lifetime: .zero), for: name, at: now, chance: 0)
+                _ = lists.files.receive(.found(backends, lifetime: .zero), for: name, at: now, chance: 0)
             }
             for (name, family) in families {
                 let place = Endpoint.host(name, port: 80)
                 lists.families.need([place], for: "", at: now)
-                _ = lists.families.take(.found([family], lifetime: .zero), for: place, at: now, chance: 0)
+                _ = lists.families.receive(.found([family], lifetime: .zero), for: place, at: now, chance: 0)
             }
             return lists
         }

@@ -61,7 +61,7 @@ struct RemoteListTests {
 
     private static func lists(_ server: Server, _ keys: String = "") throws -> RemoteLists {
         let lists = RemoteLists { _, fields in server.fetch(fields) }
-        #expect(lists.adopt(try configuration(keys)) == [])
+        #expect(lists.apply(try configuration(keys)) == [])
         return lists
     }
 
@@ -96,7 +96,7 @@ struct RemoteListTests {
         server.set("bad gateway", status: 502)
         #expect(await lists.look(at: Self.place).answer == .failed(reason: "is answered with status 502"))
         server.set("", status: 304)
-        #expect(lists.adopt(try Self.configuration()) == [])
+        #expect(lists.apply(try Self.configuration()) == [])
         #expect(await lists.look(at: Self.place).answer == Self.one)
         #expect(server.lastVersion == ["if-none-match": "1"])
     }
@@ -108,7 +108,7 @@ struct RemoteListTests {
         server.set("- 10.0.0.1:1\n", ("etag", "1"))
         _ = await lists.look(at: Self.place)
         let other = try Self.configuration(", headers: {authorization: two, accept: text/plain}")
-        #expect(lists.adopt(other) == [Self.place])
+        #expect(lists.apply(other) == [Self.place])
         _ = await lists.look(at: Self.place)
         #expect(server.requests.map { $0["authorization"] } == ["one", "two"])
         #expect(server.requests[1]["accept"] == "text/plain" && server.lastVersion == [:])
@@ -154,8 +154,8 @@ struct RemoteListTests {
         let discovery = Self.discovery(server)
         let configuration = try Self.configuration()
         #expect(discovery.draft(configuration).pools[0].backends == [])
-        discovery.adopt([:])
-        #expect(await discovery.adopt(configuration).pools[0].backends.map(\.name) == ["10.0.0.1:1"])
+        discovery.apply([:])
+        #expect(await discovery.apply(configuration).pools[0].backends.map(\.name) == ["10.0.0.1:1"])
         #expect(discovery.report.map(\.failures) == [0])
     }
 
@@ -164,11 +164,11 @@ struct RemoteListTests {
         let server = Server()
         let discovery = Self.discovery(server)
         let told = AgedList(values: [ListedBackend(name: "b:1", address: .ip("10.0.0.2", port: 1))], age: .seconds(9))
-        discovery.adopt(
+        discovery.apply(
             MemberLists(addresses: { _ in nil }, services: { _ in nil }, backends: { $0 == Self.place ? told : nil })
         )
         func backends(_ keys: String) async throws -> [String] {
-            await discovery.adopt(try Self.configuration(keys)).pools[0].backends.map(\.name)
+            await discovery.apply(try Self.configuration(keys)).pools[0].backends.map(\.name)
         }
         #expect(try await backends(", interval: 24h") == ["b:1"])
         #expect(discovery.report.map(\.state) == [.held] && discovery.report[0].error == "connection refused")

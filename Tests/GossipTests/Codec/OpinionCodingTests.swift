@@ -65,11 +65,11 @@ struct OpinionCodingTests {
     @Test("time passes on the way: in what is told again, and in what is handed to those who join")
     func ages() {
         var own = OwnLoad()
-        own.take([self.opinion(1, upFor: 500), self.opinion(2, upFor: .max)], now: .seconds(10), max: 10)
+        own.update([self.opinion(1, upFor: 500), self.opinion(2, upFor: .max)], now: .seconds(10), max: 10)
         #expect(own.opinions(now: .seconds(12)).map(\.upForMilliseconds) == [2_500, UInt32.max])
         var table = OpinionTable()
         let told = [self.opinion(1, upFor: 500), self.opinion(2, upFor: nil)]
-        _ = table.take(told, now: .seconds(1), max: 10, after: nil)
+        _ = table.receive(told, now: .seconds(1), max: 10, after: nil)
         let fresh = table.fresh(now: .seconds(4), within: .seconds(5))
         #expect(fresh.map(\.upForMilliseconds) == [3_500, nil])
     }
@@ -77,7 +77,7 @@ struct OpinionCodingTests {
     @Test("packets stay within their limit however long backends are up")
     func limit() throws {
         var own = OwnLoad()
-        own.take((0..<500 as Range<UInt64>).map { self.opinion($0, upFor: .max) }, now: .zero, max: 1_000)
+        own.update((0..<500 as Range<UInt64>).map { self.opinion($0, upFor: .max) }, now: .zero, max: 1_000)
         for part in own.tick(now: .seconds(1), refreshPeriod: .zero, limit: 1_100, wantsRelay: false) {
             var writer = PayloadWriter(limit: 1_100)
             let isIn = writer.load(part)

@@ -99,11 +99,11 @@ struct TLSReloadTests {
         let tls = try BackendTLS(configured)
         let context = tls.context
         let same = try tls.read()
-        #expect(!tls.adopt(same) && tls.context === context)
+        #expect(!tls.apply(same) && tls.context === context)
         rename(two.certificate, one.certificate)
         let read = try tls.read()
         #expect(tls.context === context)
-        #expect(tls.adopt(read) && tls.context !== context)
+        #expect(tls.apply(read) && tls.context !== context)
     }
 
     @Test("a bad file is told of once, at the second look, and the certificate before stays until there is a good one")

@@ -16,7 +16,7 @@ import Testing
         return table
     }
 
-    private func word(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientCounts.Word {
+    private func report(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientCounts.Report {
         .init(key: key, count: count, asks: asks)
     }
 
@@ -30,44 +30,44 @@ import Testing
         for _ in 0..<3 { table.leave(Self.key) }
         table.leave(8 << 60)
         #expect(table.clientCount == 0)
-        #expect(table.words(atMost: 9).isEmpty)
+        #expect(table.reports(atMost: 9).isEmpty)
     }
 
     @Test("what others have counts as long as they say so, and goes with them")
     func others() {
         let table = self.table(of: 3)
-        table.hear([self.word(2)], from: "b")
-        table.hear([self.word(1)], from: "c")
+        table.receive([self.report(2)], from: "b")
+        table.receive([self.report(1)], from: "c")
         #expect(table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
         // The same again changes nothing.
-        table.hear([self.word(2)], from: "b")
+        table.receive([self.report(2)], from: "b")
         #expect(!table.enter(Self.key, limit: 4))
-        table.hear([self.word(0)], from: "c")
+        table.receive([self.report(0)], from: "c")
         #expect(table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
         table.forget("b")
         table.forget("b")
         #expect(table.enter(Self.key, limit: 4) && table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
         for _ in 0..<4 { table.leave(Self.key) }
-        _ = table.words(atMost: 9)
+        _ = table.reports(atMost: 9)
         #expect(table.clientCount == 0)
     }
 
     @Test("others are told of a client from half of a node's share on, or when they ask")
-    func words() {
+    func reports() {
         let table = self.table(of: 2)
         for _ in 0..<4 { _ = table.enter(Self.key, limit: 20) }
-        #expect(table.words(atMost: 9).isEmpty)
-        table.hear([self.word(9)], from: "b")
-        #expect(table.words(atMost: 9) == [self.word(4, asks: false)])
+        #expect(table.reports(atMost: 9).isEmpty)
+        table.receive([self.report(9)], from: "b")
+        #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
         _ = table.enter(Self.key, limit: 20)
-        #expect(table.words(atMost: 9) == [self.word(5)])
+        #expect(table.reports(atMost: 9) == [self.report(5)])
         table.leave(Self.key)
-        #expect(table.words(atMost: 9) == [self.word(4, asks: false)])
-        table.hear([self.word(3, asks: false)], from: "b")
-        #expect(table.words(atMost: 9).isEmpty)
+        #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
+        table.receive([self.report(3, asks: false)], from: "b")
+        #expect(table.reports(atMost: 9).isEmpty)
         // With more nodes a share is smaller.
         table.share(among: 3)
-        #expect(table.words(atMost: 9) == [self.word(4)])
+        #expect(table.reports(atMost: 9) == [self.report(4)])
     }
 
     @Test("when there are too many to tell of, those with the most connections are told")
@@ -76,7 +76,7 @@ import Testing
         for client in 1...9 as ClosedRange<UInt64> {
             for _ in 0..<client { _ = table.enter(client << 58, limit: 9) }
         }
-        #expect(table.words(atMost: 3).map(\.count) == [7, 8, 9])
+        #expect(table.reports(atMost: 3).map(\.count) == [7, 8, 9])
     }
 
     @Test("a limit has counts of its own, which stay when it changes; some clients have none")

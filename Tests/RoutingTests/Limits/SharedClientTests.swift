@@ -37,11 +37,11 @@ import Testing
         var reportAt = 0.0
 
         /// What is sent: 0 for what was told before and matters no more.
-        func report() -> [ClientCounts.Word] {
-            let words = self.counts.words(atMost: 64)
-            let gone = self.told.subtracting(words.map(\.key))
-            self.told.formUnion(words.map(\.key))
-            return words + gone.map { .init(key: $0, count: 0, asks: false) }
+        func report() -> [ClientCounts.Report] {
+            let reports = self.counts.reports(atMost: 64)
+            let gone = self.told.subtracting(reports.map(\.key))
+            self.told.formUnion(reports.map(\.key))
+            return reports + gone.map { .init(key: $0, count: 0, asks: false) }
         }
     }
 
@@ -71,9 +71,9 @@ import Testing
                     nodes[open.remove(at: end).node].counts.leave(key)
                     continue
                 }
-                let words = nodes[report].report()
+                let reports = nodes[report].report()
                 for other in nodes.indices where other != report && unit() > run.loss {
-                    nodes[other].counts.hear(words, from: "\(report)")
+                    nodes[other].counts.receive(reports, from: "\(report)")
                 }
                 nodes[report].reportAt += 0.1
             }

@@ -27,7 +27,7 @@ final class ListenerSlots: Sendable {
     }
 
     /// Adopts the limits of a new configuration.
-    func adopt(_ listener: Listener) {
+    func apply(_ listener: Listener) {
         self.connections.setLimit(listener.maxConnections)
         self.requests.setLimit(listener.maxRequests)
     }

@@ -1,7 +1,7 @@
 import Gossip
 
 /// What this node has received from one member itself: its latest load, and when it last sent something.
-struct MemberWord {
+struct MemberLoad {
     /// The most pools whose rates are kept of one member.
     private static let ratesMax = 4_096
 
