@@ -157,7 +157,7 @@ final class Exchange {
         case .pool(let index):
             if let refusal = self.refusal(by: search.postponed, raw) { return .refusal(refusal) }
             self.usePool(listener.pools[index])
-            return .pool(mirror: nil)
+            return .pool(Forwarding())
         case .none: return self.refusal(by: search.postponed, raw).map { .refusal($0) } ?? .nobody(.noRoute)
         case .actions(let index): return self.follow(listener.settings.router.actions[index], search, token, raw)
         case .body: return BodyRouting.hold(self, raw, search)
@@ -168,8 +168,8 @@ final class Exchange {
     /// Does all that needs the request's bytes once it is known who answers; a backend may turn out not to get the request.
     func prepare(for destination: Destination, _ raw: UnsafeRawBufferPointer) -> Destination {
         var destination = destination
-        if case .pool(let mirror) = destination, let pool = self.pool {
-            destination = self.rewrite(raw, for: pool, mirror) ?? destination
+        if case .pool(let forwarding) = destination, let pool = self.pool {
+            destination = self.rewrite(raw, for: pool, forwarding)
         }
         if case .pool = destination {
             if self.answerRules != nil { self.keepNotes(raw, for: destination) }
@@ -184,11 +184,7 @@ final class Exchange {
     // MARK: Rewrite
 
     /// Rewrites the head for backends of the pool; returns who answers instead where none of them gets the request.
-    private func rewrite(
-        _ raw: UnsafeRawBufferPointer,
-        for pool: LoopPool,
-        _ mirror: MirrorTarget?
-    ) -> Destination? {
+    private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: Forwarding) -> Destination {
         let upgrade = self.parser.request.hasUpgrade ? Tunnel.wantedProtocol(of: self, raw) : nil
         if let upgrade {
             self.useExtras().upgrade = upgrade
@@ -209,8 +205,10 @@ final class Exchange {
         }
         self.session = pool.roster.sticky.map { Session(of: self.view(raw), in: $0, of: pool) }
         if let proven = self.proven { self.identifyClient(by: proven, raw) }
-        if pool.settings.buffersRequests { RequestBuffering.expect(self) }
-        self.requestHead = RequestWriter.write(self, raw, for: pool, upgrade: upgrade, maxForwards: maxForwards)
+        var forwarding = routed
+        forwarding.answersExpect = self.parser.request.expectsContinue && RequestBuffering.holdsBody(of: self, pool)
+        if self.parser.request.logsInConnection { self.useExtras().logsInConnection = true }
+        self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
         if self.answerRules?.compression != nil { Compressing.restoreTags(of: self, raw) }
         if self.parser.request.framing == .chunked { self.expectTrailers(raw, for: pool) }
         if let plan = Retrying.plan(for: self, pool) {
@@ -218,10 +216,10 @@ final class Exchange {
             pool.retryBudget.requestBegan(now: self.record.started)
         }
         // Tunnels are not mirrored: in the copy nobody would respond to what the backend sends.
-        if let mirror, upgrade == nil, let copy = Mirroring.copy(of: self, raw, for: mirror) {
+        if let mirror = forwarding.mirror, upgrade == nil, let copy = Mirroring.copy(of: self, raw, for: mirror) {
             self.useExtras().mirror = copy
         }
-        return nil
+        return .pool(forwarding)
     }
 
     // MARK: Pick
@@ -229,7 +227,7 @@ final class Exchange {
     /// Starts to process the request: the bytes of its original head are not needed any more.
     func start(_ destination: Destination, now: UInt64) {
         switch destination {
-        case .pool: if let pool = self.pool { self.start(in: pool, now: now) }
+        case .pool(let forwarding): if let pool = self.pool { self.start(in: pool, forwarding, now: now) }
         case .answer(let answer): self.answer(answer, now: now)
         case .file(let answer, let body): body.begin(answer, for: self, now: now)
         case .refusal(let refusal):
@@ -238,7 +236,7 @@ final class Exchange {
         case .nobody(let reason): self.answer(reason, now: now)
         case .later:
             switch self.extras?.pause {
-            case .route: BodyRouting.awaitBody(of: self, now: now)
+            case .route(let held): self.awaitBody(asking: held.answersExpect, now: now)
             case .authentication(let held): Authentication.ask(about: held, now: now)
             case .file(let held): held.askDisk(now: now)
             case .body, nil: break
@@ -246,11 +244,12 @@ final class Exchange {
         }
     }
 
-    private func start(in pool: LoopPool, now: UInt64) {
+    private func start(in pool: LoopPool, _ forwarding: Forwarding, now: UInt64) {
         if let length = self.requestBody.announcedLength, length > self.bodySizeMax {
             return self.answer(.bodyTooLarge, now: now)
         }
-        if !RequestBuffering.begin(self, for: pool, now: now) { self.dispatch(to: pool, now: now) }
+        guard RequestBuffering.begin(self, for: pool) else { return self.dispatch(to: pool, now: now) }
+        self.awaitBody(asking: forwarding.answersExpect, now: now)
     }
 
     /// Picks a backend for a request that need not wait for more of its body; its copy goes to the mirror.

@@ -23,14 +23,10 @@ final class ExchangeExtras {
     var proven: ProvenFields?
     /// The user's name, once it is proven; empty where there is none.
     var user = ""
-    /// Whether the client has shown the cookie of a split, which backends do not get.
-    var hasSplitCookie = false
     /// Bytes of a body that was inspected and not yet sent to the backend.
     var waitingBytes = 0
     /// Whether the request has a login that counts for the backend's whole connection.
     var logsInConnection = false
-    /// Whether this node answers `Expect: 100-continue` itself, so that the backend does not get the field.
-    var dropsExpect = false
     /// The copy that is being built for another pool.
     var mirror: MirrorCopy?
     /// Why the backend's answer was refused.

@@ -13,22 +13,18 @@ enum RequestBuffering {
     /// The most bytes that are buffered of one body: uploads from phones fit.
     static let sizeMax = 16 << 20
 
-    /// Notes that this node answers `Expect: 100-continue` itself, so that the backend does not get the field; called before the
-    /// head is written.
-    static func expect(_ exchange: Exchange) {
-        guard !exchange.requestBody.isComplete, exchange.parser.request.expectsContinue else { return }
-        exchange.useExtras().dropsExpect = true
+    /// Whether the node reads a request's body before a backend does: for the pool's sake, or it has to find the route.
+    static func holdsBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
+        (pool.settings.buffersRequests && !exchange.requestBody.isComplete) || exchange.extras?.waitingBytes ?? 0 > 0
     }
 
     /// Begins to buffer the body of a request; false where it is forwarded at once.
-    static func begin(_ exchange: Exchange, for pool: LoopPool, now: UInt64) -> Bool {
+    static func begin(_ exchange: Exchange, for pool: LoopPool) -> Bool {
         guard pool.settings.buffersRequests, exchange.machine.request == .receivingBody else { return false }
         let extras = exchange.useExtras()
         // A body that was inspected to find the route is buffered already.
         guard extras.waitingBytes == 0 else { return false }
         extras.pause = .body(exchange.requestBody)
-        exchange.connection.arm(.exchange, now: now, after: exchange.bodyTimeout)
-        BodyRouting.askForBody(of: exchange)
         return true
     }
 

@@ -12,20 +12,22 @@ enum RequestWriter {
     ///   - exchange: The request's.
     ///   - raw: The head.
     ///   - pool: Whose backends get it.
+    ///   - forwarding: What earlier phases have decided.
     ///   - upgrade: The protocol that the backend is asked for; nil for none.
     ///   - maxForwards: The new value of Max-Forwards; nil where the request has none that counts.
     /// - Returns: The head.
     static func write(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
-        for pool: LoopPool,
+        _ pool: LoopPool,
+        _ forwarding: Forwarding,
         upgrade: [UInt8]?,
         maxForwards: UInt64?
     ) -> ByteBuffer {
-        if exchange.parser.request.logsInConnection { exchange.useExtras().logsInConnection = true }
         var rewritten = exchange.worker.buffers.take()
         let closeUpstream = pool.settings.keepalive == 0 && upgrade == nil
-        self.withRewrite(exchange, raw, pool, closeUpstream: closeUpstream, maxForwards: maxForwards) { rewrite in
+        self.withRewrite(exchange, raw, pool, forwarding, closeUpstream: closeUpstream, maxForwards: maxForwards) {
+            rewrite in
             if exchange.session?.cookies.hasCookie == true {
                 Session.withCookieEdit(rewrite, pool: pool) { self.append($0, raw, exchange, to: &rewritten) }
             } else {
@@ -69,6 +71,7 @@ enum RequestWriter {
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ pool: LoopPool,
+        _ forwarding: Forwarding,
         closeUpstream: Bool,
         maxForwards: UInt64?,
         _ body: (RequestRewrite) -> Void
@@ -89,11 +92,9 @@ enum RequestWriter {
                 rewrite.via = (connection.stream != nil ? via.http2 : exchange.isHTTP10 ? via.http10 : via.http11).bytes
             }
             if let route = exchange.route { rewrite.changes = route.requestChanges }
-            if let extras = exchange.extras {
-                if let written = extras.written?.requestChanges { rewrite.changes = written }
-                rewrite.dropsExpect = extras.dropsExpect
-                if extras.hasSplitCookie { rewrite.ownCookie = SplitCookie.nameBytes }
-            }
+            if let written = exchange.extras?.written?.requestChanges { rewrite.changes = written }
+            rewrite.dropsExpect = forwarding.answersExpect
+            if forwarding.hasSplitCookie { rewrite.ownCookie = SplitCookie.nameBytes }
             if let origin = connection.origin, !connection.client.trust.isEmpty {
                 var peer = origin.peerText
                 peer.withUTF8 { peer in

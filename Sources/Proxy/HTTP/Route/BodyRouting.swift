@@ -4,9 +4,6 @@ import Routing
 
 /// Routes that depend on the body: it is buffered until it is whole, or longer than any of them looks at.
 enum BodyRouting {
-    /// The interim answer that lets a waiting client send its body.
-    private static let goOn = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
-
     /// Keeps the head of a request whose route depends on its body.
     static func hold(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RouteSearch) -> Destination {
         let listener = exchange.connection.listener
@@ -19,29 +16,15 @@ enum BodyRouting {
             routingCost: exchange.worker.scanBudget.used
         )
         held.postponed = search.postponed
-        let extras = exchange.useExtras()
-        extras.pause = .route(held)
-        extras.dropsExpect = parser.request.expectsContinue
+        held.answersExpect = parser.request.expectsContinue
+        exchange.useExtras().pause = .route(held)
         exchange.worker.heldBytes += held.heldBytes
         return .later
     }
 
-    /// Starts waiting for the body.
-    static func awaitBody(of exchange: Exchange, now: UInt64) {
-        // One deadline for the whole body, and not one for each part, since what is held costs memory.
-        exchange.connection.arm(.exchange, now: now, after: exchange.bodyTimeout)
-        self.askForBody(of: exchange)
-    }
-
-    /// Sends 100 (Continue) to a client that waits for it before it sends its body.
-    static func askForBody(of exchange: Exchange) {
-        // A client that has sent some of the body does not wait.
-        guard exchange.extras?.dropsExpect == true, exchange.connection.input.bytes == nil else { return }
-        exchange.write(Self.goOn)
-        exchange.connection.flush()
-    }
-
     /// Reads the body as far as it has arrived; false when more has to come first or the exchange is over.
+    ///
+    /// The whole body has one deadline, and not one for each part, since what is held costs memory.
     static func lookAtBody(of exchange: Exchange) -> Bool {
         guard let extras = exchange.extras, var held = extras.takeHeldBody(),
             let waiting = exchange.connection.input.bytes

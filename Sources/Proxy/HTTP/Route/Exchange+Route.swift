@@ -52,9 +52,13 @@ extension Exchange {
             if let answer = written.answer { return .answer(answer) }
         }
         let index: Int
+        var forwarding = Forwarding(mirror: route.mirror.map { MirrorTarget($0, among: pools) })
         switch route.target {
         case .pool(let pool): index = pool
-        case .split(let split): index = split.pool(for: self.splitNumber(split, raw))
+        case .split(let split):
+            let (number, hasCookie) = self.splitNumber(split, raw)
+            index = split.pool(for: number)
+            forwarding.hasSplitCookie = hasCookie
         case .named(let pool):
             // Without one, only the proof has told that there is none for this client.
             guard let pool = pool.index(for: self.view(raw)) else { return .refusal(Refusal(.noRoute)) }
@@ -65,21 +69,22 @@ extension Exchange {
         case .respond(let fixed): return .answer(fixed.answer)
         }
         self.usePool(pools[index])
-        return .pool(mirror: route.mirror.map { MirrorTarget($0, among: pools) })
+        return .pool(forwarding)
     }
 
     /// An evenly distributed number for a split between pools: random, or a hash of the split's key.
-    private func splitNumber(_ split: WeightedSplit, _ raw: UnsafeRawBufferPointer) -> UInt64 {
-        if case .none = split.key { return self.worker.random.next() }
+    private func splitNumber(
+        _ split: WeightedSplit,
+        _ raw: UnsafeRawBufferPointer
+    ) -> (number: UInt64, hasCookie: Bool) {
+        if case .none = split.key { return (self.worker.random.next(), false) }
         let request = self.view(raw)
-        if let cookie = SplitCookie.value(in: request) {
-            self.useExtras().hasSplitCookie = true
-            if let number = SplitCookie.number(cookie) { return number }
-        }
-        if let key = split.key.ownKey(request) { return WeightedSplit.spread(key) }
+        let cookie = SplitCookie.value(in: request)
+        if let number = cookie.flatMap(SplitCookie.number) { return (number, true) }
+        if let key = split.key.ownKey(request) { return (WeightedSplit.spread(key), cookie != nil) }
         let number = WeightedSplit.spread(HashSource.clientKey(request.client.address))
         self.changeAnswer(adding: SplitCookie.fields(number, for: request))
-        return number
+        return (number, cookie != nil)
     }
 
     /// Refuses a request of which nobody can tell who decides on it.

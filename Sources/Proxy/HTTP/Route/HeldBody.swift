@@ -30,6 +30,8 @@ struct HeldBody {
     let routingCost: Int64
     /// See ``Admission/Verdict/postponed``.
     var postponed: [RequestLimit] = []
+    /// Whether the client waits for 100 (Continue), which this node sends.
+    var answersExpect = false
     /// The body so far, without its framing.
     private(set) var payload = ByteBuffer()
     private var reader: BodyReader

@@ -51,6 +51,17 @@ class HeldRequest: @unchecked Sendable {
 }
 
 extension Exchange {
+    private static let continueHead = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
+
+    /// Waits for the request's body; `asking`: Whether the client expects 100 (Continue) before it sends that.
+    func awaitBody(asking: Bool, now: UInt64) {
+        self.connection.arm(.exchange, now: now, after: self.bodyTimeout)
+        // A client that has sent some of the body does not wait.
+        guard asking, self.connection.input.bytes == nil else { return }
+        self.write(Self.continueHead)
+        self.connection.flush()
+    }
+
     /// Holds a request, if there is memory for it.
     func hold(_ pause: Pause) -> Destination {
         guard self.worker.mayHold else { return .refusal(Refusal(.resourcesExhausted)) }

@@ -64,8 +64,8 @@ struct RouteSearch {
 
 /// Who answers a request, as the phases before "pick" have decided.
 enum Destination {
-    /// A backend of the exchange's pool; copies go to another one where the route says so.
-    case pool(mirror: MirrorTarget?)
+    /// A backend of the exchange's pool.
+    case pool(Forwarding)
     /// The node, as the route is configured.
     case answer(RouteAnswer)
     /// The node, with a file of the route's folder.
@@ -76,4 +76,14 @@ enum Destination {
     case nobody(AnswerReason)
     /// It depends on what the exchange waits for; see ``ExchangeExtras/pause``.
     case later
+}
+
+/// What the phases before "pick" have decided about a request that a backend gets.
+struct Forwarding {
+    /// Who gets a copy; nil for nobody.
+    var mirror: MirrorTarget?
+    /// Whether the client has shown the cookie of a split, which backends do not get.
+    var hasSplitCookie = false
+    /// Whether this node answers `Expect: 100-continue` itself, so that the backend does not get the field.
+    var answersExpect = false
 }
