@@ -7,6 +7,39 @@ let pageFiles = [
     "notices.js",
 ]
 
+/// The C libraries that Apus uses: the module, the library's name for pkg-config, and Debian's package with its headers.
+let libraries: [(module: String, pkgConfig: String?, debian: String)] = [
+    ("CAres", "libcares", "libc-ares-dev"),
+    ("CCrypt", nil, "libcrypt-dev"),
+    ("CGnuTLS", "gnutls", "libgnutls28-dev"),
+    ("CISAL", "libisal", "libisal-dev"),
+    ("CNettle", "nettle", "nettle-dev"),
+    ("CNGHTTP2", "libnghttp2", "libnghttp2-dev"),
+    ("CPCRE2", "libpcre2-8", "libpcre2-dev"),
+    ("CSystemd", "libsystemd", "libsystemd-dev"),
+    ("CYAML", "yaml-0.1", "libyaml-dev"),
+    ("CZlib", "zlib", "zlib1g-dev"),
+    ("CZstd", "libzstd", "libzstd-dev"),
+]
+
+// What targets use of other packages.
+let nio = products(["NIOCore", "NIOPosix", "NIOConcurrencyHelpers"], of: "swift-nio")
+let nioHTTP = products(["NIOHTTP1"], of: "swift-nio")
+let nioEmbedded = products(["NIOEmbedded"], of: "swift-nio")
+let tls = products(["NIOTLS"], of: "swift-nio") + products(["NIOSSL"], of: "swift-nio-ssl")
+let logging = products(["Logging"], of: "swift-log")
+let lifecycle = products(["ServiceLifecycle", "UnixSignals"], of: "swift-service-lifecycle")
+let arguments = products(["ArgumentParser"], of: "swift-argument-parser")
+
+func products(_ names: [String], of package: String) -> [Target.Dependency] {
+    names.map { .product(name: $0, package: package) }
+}
+
+/// Modules of Apus, and lists of other packages' products.
+func modules(_ own: [Target.Dependency], and others: [Target.Dependency]) -> [Target.Dependency] {
+    own + others
+}
+
 let package = Package(
     name: "apus",
     platforms: [.macOS(.v15)],
@@ -21,62 +54,11 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-ssl", from: "2.29.0"),
     ],
     targets: [
-        .systemLibrary(
-            name: "CSystemd",
-            pkgConfig: "libsystemd",
-            providers: [.apt(["libsystemd-dev"])]
-        ),
-        .systemLibrary(
-            name: "CPCRE2",
-            pkgConfig: "libpcre2-8",
-            providers: [.apt(["libpcre2-dev"])]
-        ),
-        .systemLibrary(
-            name: "CYAML",
-            pkgConfig: "yaml-0.1",
-            providers: [.apt(["libyaml-dev"])]
-        ),
-        .systemLibrary(
-            name: "CNettle",
-            pkgConfig: "nettle",
-            providers: [.apt(["nettle-dev"])]
-        ),
-        .systemLibrary(
-            name: "CGnuTLS",
-            pkgConfig: "gnutls",
-            providers: [.apt(["libgnutls28-dev"])]
-        ),
-        .systemLibrary(
-            name: "CAres",
-            pkgConfig: "libcares",
-            providers: [.apt(["libc-ares-dev"])]
-        ),
-        .systemLibrary(
-            name: "CNGHTTP2",
-            pkgConfig: "libnghttp2",
-            providers: [.apt(["libnghttp2-dev"])]
-        ),
-        .systemLibrary(
-            name: "CZlib",
-            pkgConfig: "zlib",
-            providers: [.apt(["zlib1g-dev"])]
-        ),
-        .systemLibrary(
-            name: "CISAL",
-            pkgConfig: "libisal",
-            providers: [.apt(["libisal-dev"])]
-        ),
-        .systemLibrary(
-            name: "CZstd",
-            pkgConfig: "libzstd",
-            providers: [.apt(["libzstd-dev"])]
-        ),
         .systemLibrary(name: "CLinux"),
-        .systemLibrary(name: "CCrypt", providers: [.apt(["libcrypt-dev"])]),
         .target(name: "CVersion"),
         .target(name: "Base"),
         .target(name: "Systemd", dependencies: ["CLinux", "CSystemd"]),
-        .target(name: "Logs", dependencies: ["Base", "CLinux", .product(name: "Logging", package: "swift-log")]),
+        .target(name: "Logs", dependencies: modules(["Base", "CLinux"], and: logging)),
         .target(name: "HTTPWire", dependencies: ["Base"]),
         .target(name: "Balancing", dependencies: ["Base"]),
         .target(name: "Health", dependencies: ["Base"]),
@@ -98,285 +80,220 @@ let package = Package(
         .target(name: "Files", dependencies: ["ApusConfiguration", "Base", "CLinux", "HTTPWire"]),
         .target(
             name: "Discovery",
-            dependencies: [
-                "Base", "ApusConfiguration", "CAres", "CLinux",
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(["ApusConfiguration", "Base", "CAres", "CLinux"], and: logging)
         ),
         .target(
             name: "EventLoops",
-            dependencies: [
-                "Base", "HTTPWire", "ApusConfiguration", "CLinux", "Files", "Systemd",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "CLinux", "Files", "HTTPWire", "Systemd"],
+                and: nio + tls
+            )
         ),
         .target(
             name: "Certificates",
-            dependencies: [
-                "ApusConfiguration", "Cryptography", "Base", "HTTPWire", "EventLoops",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Cryptography", "EventLoops", "HTTPWire"],
+                and: nio + tls + logging
+            )
         ),
         .target(
             name: "Routing",
-            dependencies: ["HTTPWire", "Balancing", "ApusConfiguration", "CPCRE2", "Base", "Files"]
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire"]
         ),
         .target(
             name: "Backends",
-            dependencies: [
-                "Base", "EventLoops", "Certificates", "Routing", "HTTPWire", "HTTP2", "Balancing", "Health", "Gossip",
-                "ApusConfiguration", "Cryptography",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Balancing", "Base", "Certificates", "Cryptography", "EventLoops", "Gossip",
+                    "Health", "HTTP2", "HTTPWire", "Routing",
+                ],
+                and: nio + tls + logging
+            )
         ),
         .target(
             name: "Proxy",
-            dependencies: [
-                "EventLoops", "Certificates", "Routing", "Backends", "HTTPWire", "HTTP2", "Balancing", "Health",
-                "Gossip", "Access", "ApusConfiguration", "Base", "CLinux", "Cryptography", "Encoders", "Files", "Logs",
-                "Statistics", "Systemd", "Tracing",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOTLS", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                [
+                    "Access", "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "CLinux",
+                    "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "HTTP2", "HTTPWire", "Logs",
+                    "Routing", "Statistics", "Systemd", "Tracing",
+                ],
+                and: nio + tls + logging
+            )
         ),
         .target(
             name: "Cluster",
-            dependencies: [
-                "Cryptography", "Base", "Gossip",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
+            dependencies: modules(["Base", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
         ),
         .target(
             name: "Control",
-            dependencies: [
-                "CVersion", "HTTPWire", "ApusConfiguration", "Base", "Page", "Statistics", "Systemd",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "CVersion", "HTTPWire", "Page", "Statistics", "Systemd"],
+                and: nio + nioHTTP + logging + lifecycle
+            )
         ),
         .target(
             name: "Node",
-            dependencies: [
-                "Cryptography", "Proxy", "Backends", "Routing", "Certificates", "Cluster", "Control",
-                "Discovery", "EventLoops", "Files",
-                "Base", "Health", "Gossip", "ApusConfiguration", "Logs", "Statistics", "Systemd",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Base", "Certificates", "Cluster", "Control", "Cryptography",
+                    "Discovery", "EventLoops", "Files", "Gossip", "Health", "Logs", "Proxy", "Routing", "Statistics",
+                    "Systemd",
+                ],
+                and: nio + logging + lifecycle
+            )
         ),
         .target(name: "Terminal", dependencies: ["Base"]),
         .target(
             name: "Demo",
-            dependencies: [
-                "HTTPWire", "ApusConfiguration", "Control", "Base", "Terminal", "Statistics",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Control", "HTTPWire", "Statistics", "Terminal"],
+                and: nio
+            )
         ),
         .executableTarget(
             name: "apus",
-            dependencies: [
-                "Access", "Demo", "Node", "Control", "ApusConfiguration", "Base", "Import", "Terminal", "HTTPWire",
-                "Statistics",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                [
+                    "Access", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Node",
+                    "Statistics", "Terminal",
+                ],
+                and: nio + logging + arguments
+            )
         ),
-        // What released programs wrote, for the tests of all that reads it.
-        .target(name: "Releases", path: "Tests/Releases/Reading"),
-        // Inputs at random for the tests of all that reads something.
-        .target(name: "Trials", path: "Tests/Trials"),
-        // Configurations at random, and requests that aim at what they have.
+        // What tests of several modules share: inputs and configurations at random, samples, frames of HTTP/2, a virtual network,
+        // and what released programs wrote.
         .target(
-            name: "Drafts",
-            dependencies: ["ApusConfiguration", "Base", "Frames", "HTTPWire", "Trials"],
-            path: "Tests/Drafts"
+            name: "TestSupport",
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "CNGHTTP2", "Gossip", "HTTPWire"],
+            path: "Tests/Support"
         ),
-        // What tests of several modules begin with.
-        .target(name: "Samples", dependencies: ["Base", "Balancing", "HTTPWire"], path: "Tests/Samples"),
-        // Members of a cluster on a virtual network.
-        .target(name: "Networks", dependencies: ["Base", "Gossip"], path: "Tests/Networks"),
-        // Frames of HTTP/2, for the tests of all that speaks it.
-        .target(name: "Frames", dependencies: ["CNGHTTP2"], path: "Tests/Frames"),
         .testTarget(name: "SystemdTests", dependencies: ["Systemd"]),
-        .testTarget(
-            name: "LogsTests",
-            dependencies: ["Base", "Logs", .product(name: "Logging", package: "swift-log")]
-        ),
-        .testTarget(name: "BaseTests", dependencies: ["Base", "Trials"]),
-        .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "Samples", "Trials"]),
-        .testTarget(name: "HTTP2Tests", dependencies: ["HTTP2", "Frames", "HTTPWire", "Trials"]),
-        .testTarget(name: "EncodersTests", dependencies: ["Encoders", "CZlib", "CZstd", "HTTPWire"]),
-        .testTarget(name: "BalancingTests", dependencies: ["Base", "Balancing"], exclude: ["Fixtures"]),
+        .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs"], and: logging)),
+        .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
+        .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
+        .testTarget(name: "HTTP2Tests", dependencies: ["HTTP2", "HTTPWire", "TestSupport"]),
+        .testTarget(name: "EncodersTests", dependencies: ["CZlib", "CZstd", "Encoders", "HTTPWire"]),
+        .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base"], exclude: ["Fixtures"]),
         .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),
-        .testTarget(name: "TracingTests", dependencies: ["Tracing", "Trials"]),
+        .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
-        .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "Trials"]),
-        .testTarget(name: "AccessTests", dependencies: ["Base", "Access", "HTTPWire"]),
+        .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
+        .testTarget(name: "AccessTests", dependencies: ["Access", "Base", "HTTPWire"]),
         .testTarget(
             name: "GossipTests",
-            dependencies: ["Base", "Gossip", "Networks", "Releases", "Trials"],
+            dependencies: ["Base", "Gossip", "TestSupport"],
             exclude: ["Sealing/Fixtures"]
         ),
-        .testTarget(name: "ConfigurationTests", dependencies: ["Base", "ApusConfiguration", "Trials"]),
+        .testTarget(name: "ConfigurationTests", dependencies: ["ApusConfiguration", "Base", "TestSupport"]),
         .testTarget(name: "FilesTests", dependencies: ["ApusConfiguration", "Base", "Files", "HTTPWire"]),
-        .testTarget(name: "ImportTests", dependencies: ["Import", "ApusConfiguration", "Trials"]),
+        .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
         .testTarget(
             name: "DiscoveryTests",
-            dependencies: ["Base", "Discovery", "ApusConfiguration", .product(name: "Logging", package: "swift-log")]
+            dependencies: modules(["ApusConfiguration", "Base", "Discovery"], and: logging)
         ),
         .testTarget(
             name: "ControlTests",
-            dependencies: [
-                "Base", "Control", "ApusConfiguration", "Samples", "Statistics", "Trials",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Control", "Statistics", "TestSupport"],
+                and: nio + nioHTTP + nioEmbedded + logging + lifecycle
+            )
         ),
         .testTarget(
             name: "EventLoopsTests",
-            dependencies: [
-                "Base", "EventLoops", "HTTPWire", "Balancing", "ApusConfiguration", "CLinux", "Samples", "Trials",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Balancing", "Base", "CLinux", "EventLoops", "HTTPWire", "TestSupport",
+                ],
+                and: nio + nioEmbedded
+            )
         ),
         .testTarget(
             name: "CertificatesTests",
-            dependencies: [
-                "Certificates", "Cryptography", "Base", "HTTPWire", "ApusConfiguration", "Trials",
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-            ]
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Certificates", "Cryptography", "HTTPWire", "TestSupport"],
+                and: nio
+            )
         ),
         .testTarget(
             name: "RoutingTests",
-            dependencies: ["Base", "Routing", "HTTPWire", "Balancing", "ApusConfiguration", "Samples", "Trials"]
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "TestSupport"]
         ),
         .testTarget(
             name: "BackendsTests",
-            dependencies: [
-                "Base", "Backends", "Certificates", "Routing", "EventLoops", "HTTPWire", "Balancing", "Cryptography",
-                "Gossip",
-                "Health", "ApusConfiguration", "Releases", "Samples", "Trials",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "Cryptography", "EventLoops",
+                    "Gossip", "Health", "HTTPWire", "Routing", "TestSupport",
+                ],
+                and: nio + nioEmbedded + tls + logging
+            )
         ),
         .testTarget(
             name: "ProxyTests",
-            dependencies: [
-                "Proxy", "Backends", "Base", "Certificates", "Routing", "EventLoops", "HTTPWire", "HTTP2", "Balancing",
-                "ApusConfiguration", "Cryptography", "CZlib", "Drafts", "Frames", "Gossip", "Health", "Logs", "Samples",
-                "Systemd", "Tracing", "Trials", "Statistics",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "Logging", package: "swift-log"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "Cryptography", "CZlib",
+                    "EventLoops", "Gossip", "Health", "HTTP2", "HTTPWire", "Logs", "Proxy", "Routing", "Statistics",
+                    "Systemd", "TestSupport", "Tracing",
+                ],
+                and: nio + nioEmbedded + tls + logging
+            )
         ),
         .testTarget(
             name: "ClusterTests",
-            dependencies: [
-                "Cluster", "Base", "Gossip", "Releases", "Trials",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ]
+            dependencies: modules(["Base", "Cluster", "Gossip", "TestSupport"], and: nio + logging + lifecycle)
         ),
         // Whole nodes and clusters with their peers, for the tests of all that a node does.
         .target(
             name: "Harness",
-            dependencies: [
-                "Base", "Node", "ApusConfiguration", "Cryptography", "Discovery", "Frames",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            ],
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Cryptography", "Discovery", "Node", "TestSupport"],
+                and: nio + logging + lifecycle
+            ),
             path: "Tests/Harness"
         ),
         .testTarget(
             name: "NodeTests",
-            dependencies: [
-                "Harness", "Node", "Proxy", "Routing", "ApusConfiguration", "Drafts", "EventLoops", "Frames",
-                "Releases", "Samples", "Statistics", "Systemd", "Trials",
-                .product(name: "NIOCore", package: "swift-nio"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "EventLoops", "Harness", "Node", "Proxy", "Routing", "Statistics", "Systemd",
+                    "TestSupport",
+                ],
+                and: nio
+            )
         ),
         .testTarget(
             name: "ProtocolTests",
-            dependencies: [
-                "Harness", "Node", "Backends", "Certificates", "ApusConfiguration", "Cryptography", "Frames",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Certificates", "Cryptography", "Harness", "Node", "TestSupport",
+                ],
+                and: nio + tls
+            )
         ),
         .testTarget(
             name: "DemoTests",
-            dependencies: [
-                "Demo", "ApusConfiguration", "Control", "Statistics", "Terminal",
-                .product(name: "NIOCore", package: "swift-nio"),
-            ]
+            dependencies: modules(["ApusConfiguration", "Control", "Demo", "Statistics", "Terminal"], and: nio)
         ),
         .testTarget(
             name: "apusTests",
-            dependencies: [
-                "apus", "Control", "Demo", "ApusConfiguration", "Base", "Drafts", "Node", "Releases", "Terminal",
-                "Statistics", "Trials",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "NIOCore", package: "swift-nio"),
-            ]
+            dependencies: modules(
+                [
+                    "apus", "ApusConfiguration", "Base", "Control", "Demo", "Node", "Statistics", "Terminal",
+                    "TestSupport",
+                ],
+                and: nio + arguments
+            )
         ),
-        .testTarget(name: "Simulation", dependencies: ["Base", "Balancing", "Gossip", "Health"]),
+        .testTarget(name: "Simulation", dependencies: ["Balancing", "Base", "Gossip", "Health"]),
         .testTarget(name: "TidyTests"),
     ],
     swiftLanguageModes: [.v6]
 )
+package.targets += libraries.map {
+    .systemLibrary(name: $0.module, pkgConfig: $0.pkgConfig, providers: [.apt([$0.debian])])
+}
 
 // Switches for those who work on Apus; who builds it plainly, or depends on it, needs none of them.
 
@@ -412,8 +329,8 @@ if isOn("APUS_STRICT") {
 // release build keeps what tests need. So the packages that Apus depends on are compiled once for tests and program.
 if isOn("APUS_TESTED") {
     let simulating = [
-        "Balancing", "Certificates", "CertificatesTests", "Gossip", "HTTP2", "HTTPWire", "Health", "Networks",
-        "Simulation", "Trials",
+        "Balancing", "Certificates", "CertificatesTests", "Gossip", "HTTP2", "HTTPWire", "Health", "Simulation",
+        "TestSupport",
     ]
     for target in swiftTargets {
         if simulating.contains(target.name) {

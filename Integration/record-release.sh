@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Records a release for the tests that hold later programs to what it wrote: Integration/record-release.sh NAME
 #
-# NAME is a case of `Release` in Tests/Releases/Reading, and the folder of Tests/Releases that is written. Its configurations
+# NAME is a case of `Release` in Tests/Support/Releases, and the folder of Tests/Releases that is written. Its configurations
 # have to be there: those of the release before, with the new keys.
 #
 #   APUS  the released program; default: built from this repository, which must be at the release in any case

@@ -1,8 +1,7 @@
 import Base
 import Gossip
 import HTTPWire
-import Releases
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

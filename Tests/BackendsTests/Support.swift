@@ -1,6 +1,6 @@
 import Logging
 import NIOEmbedded
-import Samples
+import TestSupport
 
 @testable import ApusConfiguration
 @testable import Backends

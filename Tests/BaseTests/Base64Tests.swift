@@ -1,6 +1,6 @@
 import Base
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Base64")
 struct Base64Tests {

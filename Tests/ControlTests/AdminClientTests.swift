@@ -1,7 +1,7 @@
 import ApusConfiguration
 import NIOCore
 import NIOPosix
-import Samples
+import TestSupport
 import Testing
 
 @testable import Control

@@ -1,7 +1,7 @@
 import NIOHTTP1
 import Synchronization
+import TestSupport
 import Testing
-import Trials
 
 @testable import Control
 

@@ -1,5 +1,5 @@
-import Frames
 import HTTPWire
+import TestSupport
 
 @testable import HTTP2
 

@@ -1,7 +1,6 @@
-import Frames
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @testable import HTTP2
 

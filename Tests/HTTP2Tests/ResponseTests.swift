@@ -1,5 +1,5 @@
-import Frames
 import HTTPWire
+import TestSupport
 import Testing
 
 @testable import HTTP2

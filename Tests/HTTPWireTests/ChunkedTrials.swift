@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Chunked bodies, against a reference")
 struct ChunkedTrials {

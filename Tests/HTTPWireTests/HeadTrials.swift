@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 /// Valid heads with bytes changed, removed, doubled and mixed: whatever is accepted must be safe to forward.
 @Suite("Mutated heads")

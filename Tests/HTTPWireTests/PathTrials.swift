@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Paths, against references")
 struct PathTrials {

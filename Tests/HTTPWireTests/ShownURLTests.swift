@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("URLs as logs have them") struct ShownURLTests {
     @Test(arguments: [

@@ -1,5 +1,5 @@
 import ApusConfiguration
-import Frames
+import TestSupport
 
 /// The received parts of an answer.
 struct FramedAnswer {

@@ -1,4 +1,4 @@
-import Frames
+import TestSupport
 
 extension Backend {
     /// What a backend does with each of its connections of HTTP/2.

@@ -1,6 +1,6 @@
 import ApusConfiguration
+import TestSupport
 import Testing
-import Trials
 
 @testable import Import
 

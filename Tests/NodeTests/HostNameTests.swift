@@ -1,5 +1,5 @@
 import ApusConfiguration
-import Frames
+import TestSupport
 import Testing
 
 @testable import Harness

@@ -1,5 +1,5 @@
 import FoundationEssentials
-import Releases
+import TestSupport
 import Testing
 
 @testable import Harness

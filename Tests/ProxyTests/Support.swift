@@ -1,6 +1,6 @@
 import NIOCore
 import NIOEmbedded
-import Samples
+import TestSupport
 
 @testable import ApusConfiguration
 @testable import Proxy

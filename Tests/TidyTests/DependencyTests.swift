@@ -8,11 +8,14 @@ import Testing
     func importsAreDeclared() throws {
         let manifest = try #require(tree.all.first { $0.path == "Package.swift" })
         var declared: [String: Set<String>] = [:]
+        // A list of products stands in one line, such as `let logging = products(["Logging"], of: "swift-log")`.
+        let lists = manifest.text.split(separator: "\n").filter { $0.hasPrefix("let ") && $0.contains("= products(") }
         // Each target begins with its name; what is quoted up to the next one are its dependencies and paths.
         for target in manifest.text.split(separator: "arget(").dropFirst() {
-            let texts = target.split(separator: "\"", omittingEmptySubsequences: false).enumerated()
-                .filter { !$0.offset.isMultiple(of: 2) }.map { String($0.element) }
-            if let name = texts.first { declared[name == "ApusConfiguration" ? "Configuration" : name] = Set(texts) }
+            let (texts, words) = (Self.quoted(in: target), target.split { !$0.isLetter })
+            let products = lists.filter { words.contains($0.split(separator: " ")[1]) }.flatMap(Self.quoted)
+            guard let name = texts.first else { continue }
+            declared[name == "ApusConfiguration" ? "Configuration" : name] = Set(texts + products)
         }
         let wrong = tree.sources.flatMap { file in
             Imports.modules(of: file.swift)
@@ -20,6 +23,11 @@ import Testing
                 .map { "\(file.path):\($0.line): \(file.target) must not import \($0.name)" }
         }
         #expect(wrong == [])
+    }
+
+    private static func quoted(in text: Substring) -> [String] {
+        text.split(separator: "\"", omittingEmptySubsequences: false).enumerated()
+            .filter { !$0.offset.isMultiple(of: 2) }.map { String($0.element) }
     }
 
     /// What comes with the compiler and the system, and needs no entry in the manifest.

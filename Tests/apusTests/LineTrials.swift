@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Glibc
+import TestSupport
 import Testing
-import Trials
 
 @testable import Demo
 @testable import apus

@@ -1,6 +1,6 @@
 import NIOCore
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Backends

@@ -3,7 +3,7 @@ import Health
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test func a_unix_socket_is_checked_like_a_port() async throws {
-        let directory = try PrivateDirectory()
+        let directory = try TemporaryFolder()
         defer { withExtendedLifetime(directory) {} }
         let path = directory.file("backend")
         let missing = try await self.conclusions(of: .unix(path), kind: .http(.init()))

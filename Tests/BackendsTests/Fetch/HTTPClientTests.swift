@@ -2,7 +2,7 @@ import Glibc
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -1,6 +1,6 @@
 import Glibc
 import NIOCore
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -2,7 +2,7 @@ import Balancing
 import Base
 import Gossip
 import Logging
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -1,6 +1,6 @@
 import Health
 import NIOConcurrencyHelpers
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

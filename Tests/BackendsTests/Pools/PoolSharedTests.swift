@@ -1,8 +1,8 @@
 import ApusConfiguration
 import Health
 import NIOConcurrencyHelpers
-import Samples
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Backends

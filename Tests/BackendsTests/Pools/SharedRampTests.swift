@@ -1,5 +1,5 @@
 import Health
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -1,7 +1,7 @@
 import Health
 import NIOCore
 import NIOEmbedded
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

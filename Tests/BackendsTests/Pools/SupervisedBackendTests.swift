@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Gossip
 import Health
-import Samples
+import TestSupport
 import Testing
 
 @testable import Backends

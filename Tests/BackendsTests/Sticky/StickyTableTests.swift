@@ -3,7 +3,7 @@ import Base
 import Gossip
 import HTTPWire
 import Routing
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -1,5 +1,5 @@
 import Gossip
-import Releases
+import TestSupport
 import Testing
 
 @testable import Cluster

@@ -2,9 +2,8 @@ import Balancing
 import Base
 import HTTPWire
 import NIOCore
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import EventLoops
 

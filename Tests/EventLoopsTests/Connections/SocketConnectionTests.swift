@@ -3,7 +3,7 @@ import Balancing
 import Base
 import Glibc
 import NIOCore
-import Samples
+import TestSupport
 import Testing
 
 @testable import EventLoops

@@ -1,15 +1,15 @@
 import ApusConfiguration
 import Glibc
 import NIOCore
-import Samples
+import TestSupport
 import Testing
 
 @testable import EventLoops
 
 @Suite struct ListeningSocketTests {
-    private let directory: PrivateDirectory
+    private let directory: TemporaryFolder
 
-    init() throws { self.directory = try PrivateDirectory() }
+    init() throws { self.directory = try TemporaryFolder() }
 
     /// Whether somebody accepts connections at an address.
     private func isListening(_ address: SocketAddress) -> Bool {
@@ -115,7 +115,7 @@ import Testing
         let error = self.failure(of: .unix(path)) as? ListeningSocket.Failure
         #expect(error?.errno == EADDRINUSE)
         #expect(self.type(of: path) == S_IFREG)
-        #expect(PrivateDirectory.content(of: path) == Array("precious".utf8))
+        #expect(TemporaryFolder.content(of: path) == Array("precious".utf8))
     }
 
     @Test func a_path_that_cannot_be_is_an_error() {

@@ -1,7 +1,7 @@
 import Balancing
 import Base
 import NIOEmbedded
-import Samples
+import TestSupport
 import Testing
 
 @testable import EventLoops

@@ -1,4 +1,4 @@
-import Networks
+import TestSupport
 
 @testable import Gossip
 

@@ -1,5 +1,5 @@
 import Gossip
-import Releases
+import TestSupport
 import Testing
 
 /// The samples as members of a release sealed them: lines such as `ping 0 415055…`, with the name and the seal's kind.

@@ -1,4 +1,4 @@
-import Releases
+import TestSupport
 import Testing
 
 @testable import Gossip

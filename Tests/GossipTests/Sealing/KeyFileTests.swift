@@ -1,6 +1,6 @@
 import Gossip
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Key file")
 struct KeyFileTests {

@@ -1,6 +1,6 @@
 import Gossip
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Sealed bytes of an attacker")
 struct SealTrials {

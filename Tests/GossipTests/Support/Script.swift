@@ -1,5 +1,5 @@
 import Base
-import Networks
+import TestSupport
 
 @testable import Gossip
 

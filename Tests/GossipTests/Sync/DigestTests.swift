@@ -1,4 +1,4 @@
-import Networks
+import TestSupport
 import Testing
 
 @testable import Gossip

@@ -1,7 +1,7 @@
 import Base
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Clients behind trusted proxies")
 struct ForwardedClientTests {

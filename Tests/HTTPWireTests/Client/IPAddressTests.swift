@@ -1,8 +1,8 @@
 import Base
 import Glibc
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Addresses of clients")
 struct IPAddressTests {

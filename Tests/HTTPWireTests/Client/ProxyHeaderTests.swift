@@ -1,7 +1,7 @@
 import Base
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("PROXY headers")
 struct ProxyHeaderTests {

@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("Cookies that are not the backend's")
 struct CookieEditTests {

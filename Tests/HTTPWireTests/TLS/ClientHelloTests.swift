@@ -1,6 +1,6 @@
 import HTTPWire
+import TestSupport
 import Testing
-import Trials
 
 @Suite("ClientHellos")
 struct ClientHelloTests {

@@ -1,5 +1,4 @@
-import Drafts
-import Trials
+import TestSupport
 
 @testable import ApusConfiguration
 @testable import Harness

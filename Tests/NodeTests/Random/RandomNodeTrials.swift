@@ -1,7 +1,6 @@
-import Drafts
 import Routing
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Harness

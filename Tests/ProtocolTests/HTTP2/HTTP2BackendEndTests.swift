@@ -1,5 +1,5 @@
-import Frames
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Harness

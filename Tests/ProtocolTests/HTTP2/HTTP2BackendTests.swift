@@ -1,4 +1,4 @@
-import Frames
+import TestSupport
 import Testing
 
 @testable import Harness

@@ -1,5 +1,5 @@
 import FoundationEssentials
-import Frames
+import TestSupport
 import Testing
 
 @testable import Harness

@@ -3,8 +3,8 @@ import Gossip
 import Logging
 import NIOCore
 import NIOPosix
-import Samples
 import Statistics
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -2,8 +2,8 @@ import Balancing
 import Health
 import NIOConcurrencyHelpers
 import NIOCore
-import Samples
 import Statistics
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

@@ -3,8 +3,8 @@ import Gossip
 import Health
 import NIOConcurrencyHelpers
 import NIOCore
-import Samples
 import Statistics
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

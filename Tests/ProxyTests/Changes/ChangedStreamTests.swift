@@ -3,8 +3,8 @@ import HTTPWire
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
-import Samples
 import Statistics
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

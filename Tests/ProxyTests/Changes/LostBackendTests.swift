@@ -1,8 +1,8 @@
 import ApusConfiguration
 import Health
 import NIOConcurrencyHelpers
-import Samples
 import Statistics
+import TestSupport
 import Testing
 
 @testable import Proxy

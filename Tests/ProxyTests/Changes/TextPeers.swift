@@ -2,7 +2,7 @@ import ApusConfiguration
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
-import Samples
+import TestSupport
 
 /// A server of HTTP/1.1 that keeps its connections and answers with its name; answers to `/held` wait for ``release()``.
 final class NamedServer: Sendable {

@@ -1,6 +1,6 @@
 import Balancing
 import Base
-import Samples
+import TestSupport
 import Testing
 
 @testable import Proxy

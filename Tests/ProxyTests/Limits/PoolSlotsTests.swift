@@ -1,7 +1,7 @@
 import Balancing
 import Logging
 import NIOEmbedded
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

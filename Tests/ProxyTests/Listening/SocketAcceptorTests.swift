@@ -6,7 +6,7 @@ import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
-import Samples
+import TestSupport
 import Testing
 
 @testable import EventLoops
@@ -28,7 +28,7 @@ struct SocketAcceptorTests {
         arguments: ["127.0.0.1", "::1", "unix"]
     )
     func crowd(host: String) async throws {
-        let directory = try Samples.PrivateDirectory()
+        let directory = try TemporaryFolder()
         let socket = try ListeningSocket.open(host == "unix" ? .unix("\(directory.path)/socket") : .ip(host, port: 0))
         var random = FastGenerator(seed: 1)
         let workers = try Worker.start(count: 1, log: nil, answers: AnswerBook(nodeName: "lb-1"), random: &random)

@@ -1,8 +1,7 @@
 import HTTPWire
 import NIOCore
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Proxy

@@ -1,9 +1,8 @@
 import HTTPWire
 import Logs
 import NIOCore
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Proxy
@@ -37,7 +36,7 @@ import Trials
     }
 
     @Test func are_as_they_were_where_they_fit_exactly() async throws {
-        let directory = try PrivateDirectory()
+        let directory = try TemporaryFolder()
         let place = Configuration.Log.AccessDestination.file(directory.file("file"))
         let agent = String(repeating: "x", count: 1_000)
         let whole = self.object([("user_agent", agent)])
@@ -48,7 +47,7 @@ import Trials
         log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])))
         log.flush()
         #expect(await log.log.output.written())
-        let lines = try #require(PrivateDirectory.content(of: directory.file("file"))).split(separator: 10)
+        let lines = try #require(TemporaryFolder.content(of: directory.file("file"))).split(separator: 10)
         #expect(lines.count == 2 && Array(lines[0]) == whole.dropLast() && lines[1].count < whole.count)
         #expect(JSONCheck.members(of: lines[1])?["shortened"] == .true)
     }

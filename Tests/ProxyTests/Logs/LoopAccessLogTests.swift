@@ -2,7 +2,7 @@ import Balancing
 import HTTPWire
 import Logs
 import NIOCore
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -13,12 +13,12 @@ import Testing
 @Suite struct LoopAccessLogTests {
     private struct NotARequest: Error {}
 
-    private let directory: PrivateDirectory
+    private let directory: TemporaryFolder
     private let counts = LogCounts()
     private let log: LoopAccessLog
 
     init() throws {
-        self.directory = try PrivateDirectory()
+        self.directory = try TemporaryFolder()
         let place = Configuration.Log.AccessDestination.file(self.directory.file("file"))
         let log = AccessLog(Configuration.Log(level: .info, access: place), counts: self.counts)
         self.log = LoopAccessLog(try #require(log))
@@ -81,7 +81,7 @@ import Testing
     private func lines() async throws -> [[UInt8]] {
         self.log.flush()
         await self.log.log.output.close()
-        let content = try #require(PrivateDirectory.content(of: self.directory.file("file")))
+        let content = try #require(TemporaryFolder.content(of: self.directory.file("file")))
         #expect(content.last == UInt8(ascii: "\n"))
         return content.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).dropLast().map {
             Array($0)

@@ -1,4 +1,4 @@
-import Frames
+import TestSupport
 
 /// One end of a connection of HTTP/2 whose other end is a node: a client, or a backend.
 ///

@@ -1,8 +1,6 @@
-import Drafts
 import EventLoops
-import Frames
 import NIOCore
-import Trials
+import TestSupport
 
 /// A backend's connection, on which it answers what comes, whichever version of HTTP the node speaks there.
 final class PlayedBackend {

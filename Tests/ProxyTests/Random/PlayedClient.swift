@@ -1,7 +1,5 @@
-import Drafts
 import EventLoops
-import Frames
-import Trials
+import TestSupport
 
 /// A client of the node, by one version of HTTP or the other, that notes what is wrong with its answers.
 final class PlayedClient {

@@ -1,8 +1,7 @@
 import Balancing
-import Drafts
 import EventLoops
 import NIOConcurrencyHelpers
-import Trials
+import TestSupport
 
 @testable import ApusConfiguration
 @testable import Backends

@@ -1,7 +1,5 @@
-import Drafts
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Proxy
@@ -51,7 +49,7 @@ import Trials
     }
 
     @Test func requestsOfRandomConfigurationsComeToAnEnd() async throws {
-        let directory = try PrivateDirectory()
+        let directory = try TemporaryFolder()
         var host = try DraftHost(backends: (1...5).map { "192.0.2.9:\($0)" }, folder: directory.path)
         host.without = Self.others
         var shelf = Shelf(host)

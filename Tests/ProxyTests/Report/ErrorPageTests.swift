@@ -1,7 +1,7 @@
 import Certificates
 import Gossip
 import Routing
-import Samples
+import TestSupport
 import Testing
 
 @testable import Backends
@@ -18,7 +18,7 @@ import Testing
     /// The rows of all tables under a heading.
     private static func rows(under heading: String) throws -> [Row] {
         let root = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
-        let page = try #require(PrivateDirectory.content(of: "/\(root)/docs/errors.md"))
+        let page = try #require(TemporaryFolder.content(of: "/\(root)/docs/errors.md"))
         let sections = String(decoding: page, as: UTF8.self).split(separator: "\n## ")
         let section = try #require(sections.first { $0.hasPrefix("\(heading)\n") })
         return section.split(separator: "\n").filter { $0.hasPrefix("| `") }.map { line in

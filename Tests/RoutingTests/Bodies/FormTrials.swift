@@ -1,6 +1,5 @@
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import Routing
 

@@ -1,8 +1,7 @@
 import Balancing
 import Base
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import Routing
 

@@ -1,6 +1,6 @@
 import Base
 import Glibc
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -8,7 +8,7 @@ import Testing
 
 @Suite struct CheckedMapsTests {
     @Test func a_file_is_read_once_for_its_check_and_its_use() throws {
-        let directory = try Samples.PrivateDirectory()
+        let directory = try TemporaryFolder()
         let path = directory.file("map")
         try FileBytes.make(path, with: Array("a 1".utf8))
         let file = MapFile(path: path, kind: .exact, ignoresCase: false)

@@ -1,4 +1,4 @@
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

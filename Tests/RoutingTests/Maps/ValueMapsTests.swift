@@ -1,7 +1,7 @@
 import Base
 import Glibc
 import HTTPWire
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -94,7 +94,7 @@ import Testing
     }
 
     @Test func a_file_that_was_read_anew_counts_at_once() throws {
-        let directory = try Samples.PrivateDirectory()
+        let directory = try TemporaryFolder()
         func write(_ line: String) throws {
             let file = try #require(fopen(directory.file("map"), "w"))
             fputs(line, file)

@@ -1,6 +1,6 @@
 import Base
 import HTTPWire
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

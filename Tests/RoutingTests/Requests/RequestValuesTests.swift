@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Base
 import HTTPWire
-import Samples
+import TestSupport
 import Testing
 
 @testable import Routing

@@ -1,7 +1,6 @@
 import HTTPWire
-import Samples
+import TestSupport
 import Testing
-import Trials
 
 @testable import ApusConfiguration
 @testable import Routing

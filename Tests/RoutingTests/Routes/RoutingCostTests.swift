@@ -1,5 +1,5 @@
 import HTTPWire
-import Samples
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

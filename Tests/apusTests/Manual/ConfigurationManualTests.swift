@@ -1,4 +1,4 @@
-import Drafts
+import TestSupport
 import Testing
 
 /// apus.yaml(5) has every key of the configuration, at its place, and none besides.

@@ -1,5 +1,4 @@
-import Drafts
-import Releases
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration

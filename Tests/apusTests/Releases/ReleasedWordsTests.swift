@@ -1,7 +1,7 @@
 import Base
 import FoundationEssentials
 import Glibc
-import Releases
+import TestSupport
 import Testing
 
 @testable import apus

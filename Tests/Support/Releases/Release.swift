@@ -10,8 +10,8 @@ package enum Release: String, Sendable, CaseIterable {
 
     /// The path of one of its files.
     package func path(of file: String) -> String {
-        let folder = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
-        return folder.appending(path: "\(self.rawValue)/\(file)").path
+        let folder = URL(filePath: #filePath).deletingLastPathComponent()
+        return folder.appending(path: "../../Releases/\(self.rawValue)/\(file)").standardized.path
     }
 
     /// The text of one of its files.

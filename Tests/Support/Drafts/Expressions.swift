@@ -1,5 +1,3 @@
-package import Trials
-
 /// Regular expressions at random, and texts that match them.
 package enum Expressions {
     /// An expression for a path, in which groups may take no part in a match.

@@ -1,5 +1,4 @@
 package import ApusConfiguration
-package import Trials
 
 /// Writes configurations at random, from the list of all keys that the parser knows.
 ///

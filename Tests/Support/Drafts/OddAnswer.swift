@@ -1,5 +1,3 @@
-package import Trials
-
 /// What a backend sends in answer to a request: what is usual mostly, and what backends send that are wrong, slow or surprising.
 package struct OddAnswer {
     /// What becomes of the backend's connection behind the answer.

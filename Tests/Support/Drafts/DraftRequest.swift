@@ -1,8 +1,6 @@
 package import ApusConfiguration
 import Base
-package import Frames
 import HTTPWire
-package import Trials
 
 /// A request that aims at what a configuration has.
 package struct DraftRequest: Sendable {

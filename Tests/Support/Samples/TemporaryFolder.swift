@@ -1,7 +1,7 @@
 import Glibc
 
 /// A temporary directory, which is removed with this object, and the files in it.
-package final class PrivateDirectory {
+package final class TemporaryFolder {
     /// Its path.
     package let path: String
 

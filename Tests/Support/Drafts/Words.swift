@@ -1,5 +1,3 @@
-package import Trials
-
 /// The few words of which paths, names and values are made, in configurations and in requests: so they meet.
 package enum Words {
     /// Segments of paths.

@@ -1,5 +1,3 @@
-import Trials
-
 /// Values for what the parser says that it expects: valid ones mostly, and often those at a limit.
 struct DraftValues {
     let host: DraftHost
