@@ -48,6 +48,8 @@ extension Route {
         ///
         /// Default `/`.
         package var path: String
+        /// The value of `Host` that the service gets; nil, the default, for the client's.
+        package var host: String?
         /// Header fields of the service's answer that the backend gets; it gets fields with these names from nobody else.
         package var copiedHeaders: [String]
         /// Where clients can sign in when the service answers 401; nil passes that answer on to them.

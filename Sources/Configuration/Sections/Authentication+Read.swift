@@ -47,7 +47,7 @@ extension Route.ForwardAuth {
     private static let headerLimit = 64
 
     static func read(_ field: Field, pools: PoolNames) -> Self? {
-        let keys = ["pool", "path", "send_headers", "copy_headers", "sign_in", "sign_in_for", "return_to"]
+        let keys = ["pool", "path", "host", "send_headers", "copy_headers", "sign_in", "sign_in_for", "return_to"]
         guard let section = Section(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
             field.address(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
@@ -62,6 +62,11 @@ extension Route.ForwardAuth {
             }
         }
         let sent = names("send_headers")
+        let host = section.readOptional("host") { field in
+            let host = field.hostAndPort()
+            if host?.contains("${") == true { field.fail("names the service, whoever asks; leave ${} out") }
+            return host
+        }
         let readers = section.readOptional("sign_in_for") { field in
             field.choice(of: SignInFor.allCases.map(\.rawValue)).flatMap(SignInFor.init)
         }
@@ -73,6 +78,7 @@ extension Route.ForwardAuth {
             return nil
         }
         var service = Self(pool: pool, path: path, copiedHeaders: copied, signIn: signIn)
+        service.host = host
         service.sentHeaders = sent
         service.signInFor = readers ?? service.signInFor
         service.returnsTo = way

@@ -9,6 +9,8 @@ struct AuthService: Sendable {
     /// Fields of its answer that backends get.
     private let copiedNames: [String]
     private let path: String
+    /// Nil where the service gets the client's.
+    private let host: String?
     private let signIn: SignIn?
     private let signInReaders: SignInReaders
     /// Names of the client's fields that it gets, in lower case; nil for all.
@@ -20,6 +22,7 @@ struct AuthService: Sendable {
     init(_ service: Route.ForwardAuth) throws {
         self.copiedNames = service.copiedHeaders
         self.path = service.path
+        self.host = service.host
         self.signInReaders = SignInReaders(service.signInFor)
         self.signIn = service.signIn.map { SignIn($0, service, for: SignInReaders(service.signInFor)) }
         self.sentNames = service.sentHeaders.map { Set($0.map { $0.lowercased() }) }
@@ -44,7 +47,7 @@ struct AuthService: Sendable {
     func question(about request: RequestView) -> ByteBuffer {
         let (parser, bytes) = (request.parser, request.bytes)
         var head = ByteBuffer(string: "GET \(self.path) HTTP/1.1\r\nHost: ")
-        head.writeString(Self.host(of: request))
+        head.writeString(self.host ?? Self.host(of: request))
         head.writeString("\r\nConnection: close\r\n")
         for index in 0..<parser.fieldCount {
             let field = parser.field(index)

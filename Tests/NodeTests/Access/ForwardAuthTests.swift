@@ -160,6 +160,14 @@ struct ForwardAuthTests {
         #expect(few["x-forwarded-for"] == "127.0.0.1" && few["x-forwarded-host"] == "a.example")
     }
 
+    @Test("a service behind another proxy is asked by its own name, and about the client's")
+    func ownHost() async throws {
+        let service = try Backend.answering()
+        let (_, requests) = try await self.exchange("host: login.example", service, [Request.get("/a")])
+        #expect(service.requests[0]["host"] == "login.example" && requests[0]["host"] == "a.example")
+        #expect(service.requests[0]["x-original-url"] == "http://a.example/a")
+    }
+
     @Test("names reach backends byte for byte")
     func bytes() async throws {
         // Latin-1, as old directories have it.
