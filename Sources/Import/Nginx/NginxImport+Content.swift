@@ -24,7 +24,7 @@ extension NginxImport {
             default: return steps + [unserved(directive)]
             }
         }
-        if let tried = scope.last("try_files"), turns < Self.turnMax, let next = next(after: tried, in: scope) {
+        if let tried = scope.tried, turns < Self.turnMax, let next = next(after: tried, in: scope) {
             turns += 1
             defer { turns -= 1 }
             let serving = next.directive.block ?? []

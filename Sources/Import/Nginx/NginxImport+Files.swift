@@ -20,7 +20,7 @@ extension NginxImport {
         }
         var steps = codeSteps(&folder, in: scope, location: location)
         var rest = next == nil ? WrittenRoute.status(404) : route
-        if let tried = scope.last("try_files") {
+        if let tried = scope.tried {
             if let end = places(of: tried, in: &folder, scope, hasNext: next != nil) { rest.target = end.target }
             route.comments += folder.comments
         } else if next == nil {
@@ -67,7 +67,7 @@ extension NginxImport {
     private func compareFields(of route: WrittenRoute, in scope: NginxScope) {
         let own = responseHeaders(in: scope)
         let keys = ["response_headers", "response_rules"]
-        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.last("try_files") else {
+        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tried else {
             return
         }
         let advice =

@@ -93,6 +93,9 @@ struct NginxScope {
     /// The last directive of a name in the innermost block that has any.
     func last(_ name: String) -> NginxDirective? { all(name).last }
 
+    /// The `try_files` of the innermost block: inner blocks do not inherit it.
+    var tried: NginxDirective? { levels.last?.last { $0.name == "try_files" } }
+
     /// Whether a switch is on.
     func isOn(_ name: String, otherwise: Bool = false) -> Bool { last(name).map { $0.argument != "off" } ?? otherwise }
 

@@ -1,0 +1,23 @@
+import ApusConfiguration
+import Testing
+
+@testable import Import
+
+/// Which directives hold for the requests of a location.
+@Suite("Locations of nginx") struct NginxLocationTests {
+    private func server(_ text: String) throws -> Imported {
+        try nginx("server { listen 80; \(text) }", others: ["/users": ""])
+    }
+
+    @Test(
+        "inner blocks do not inherit try_files",
+        arguments: [
+            "root /www; try_files $uri @app; location @app { proxy_pass http://10.0.0.1; } location /a { }",
+            "root /www; location / { try_files $uri /index.html; location /a { } }",
+        ]
+    )
+    func inheritedPlaces(text: String) throws {
+        let yaml = try server(text).yaml
+        #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {folder: /www}\n      - "), "\(yaml)")
+    }
+}
