@@ -20,4 +20,16 @@ import Testing
         let yaml = try server(text).yaml
         #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {folder: /www}\n      - "), "\(yaml)")
     }
+
+    @Test("try_files beside a backend lets no other request go there")
+    func placesBesideBackend() throws {
+        let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")
+        #expect(closed.yaml.contains("routes:\n      - respond: {status: 501}"), "\(closed.yaml)")
+        #expect(closed.remarks == ["1 unserved try_files $uri =404"])
+        let led = try server(
+            "location / { try_files $uri @b; proxy_pass http://10.0.0.1; } location @b { proxy_pass http://10.0.0.2; }"
+        )
+        #expect(led.yaml.contains("pool: 10.0.0.2") && !led.yaml.contains("10.0.0.1"), "\(led.yaml)")
+        #expect(led.remarks == ["1 changed try_files $uri @b"])
+    }
 }

@@ -14,7 +14,15 @@ extension NginxImport {
         let steps = access(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.refuses { return steps }
         let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
-        if let directive = handlers.last(where: { $0.name.hasSuffix("_pass") }) ?? handlers.last {
+        let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
+        // Beside a backend, `try_files` lets only requests for files that exist go there.
+        let isTried = scope.tried != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
+        if isTried, let tried = scope.tried, turns >= Self.turnMax || next(after: tried, in: scope) == nil {
+            let advice = "only requests for files that exist went to the backend: write a route with pool to send all"
+            let comment = remarks.add(.unserved, tried.text, at: tried.place, advice)
+            return steps + [.route(.constant(true), .unserved(comment))]
+        }
+        if let directive = handler, !isTried {
             switch directive.name {
             case "proxy_pass", "grpc_pass": return steps + proxied(directive, in: scope, location: location)
             case "stub_status", "api", "status":
@@ -39,7 +47,7 @@ extension NginxImport {
             let all = Self.commented(rewriting.steps + rest, comments)
             // Many write a place where there never is a file, so that all goes on.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if let files = files(in: scope, location: location, next: all) { return steps + files }
+            if !isTried, let files = files(in: scope, location: location, next: all) { return steps + files }
             remarks.add(
                 .changed,
                 tried.text,
