@@ -32,4 +32,27 @@ import Testing
         #expect(led.yaml.contains("pool: 10.0.0.2") && !led.yaml.contains("10.0.0.1"), "\(led.yaml)")
         #expect(led.remarks == ["1 changed try_files $uri @b"])
     }
+
+    @Test("methods that limit_except does not name need its password, and go to its backend")
+    func otherMethods() throws {
+        let asked = try server(
+            "location / { limit_except GET { auth_basic A; auth_basic_user_file /users; } proxy_pass http://10.0.0.1; }"
+        )
+        let routes = try #require(asked.configuration.listeners.first).routes
+        #expect(routes.map { $0.authentication != nil } == [false, true], "\(asked.yaml)")
+        #expect(asked.yaml.contains("routes:\n      - match: {methods: [GET, HEAD]}"), "\(asked.yaml)")
+        let led = try server(
+            "location / { limit_except GET { proxy_pass http://10.0.0.2; } proxy_pass http://10.0.0.1; }"
+        )
+        #expect(led.yaml.matches(of: /pool: (\S+)/).map(\.output.1) == ["10.0.0.1", "10.0.0.2"], "\(led.yaml)")
+    }
+
+    @Test("an if lets no other method past limit_except")
+    func methodsInCondition() throws {
+        let imported = try server(
+            "location / { limit_except GET { deny all; } if ($http_a) { add_header B c; } proxy_pass http://10.0.0.1; }"
+        )
+        let served = imported.yaml.split(separator: "\n      - ").filter { $0.contains("pool: ") }
+        #expect(served.map { $0.contains("methods: [GET, HEAD]") } == [true, true], "\(imported.yaml)")
+    }
 }

@@ -20,10 +20,7 @@ extension NginxImport {
             route.origin = guardian.origin
             steps.append(.route(.constant(true), route))
         }
-        for limit in scope.all("limit_except") where scope.levels.last?.contains(limit) ?? false {
-            steps += methods(limit)
-        }
-        return steps
+        return steps + (scope.limit.map(methods) ?? [])
     }
 
     private func rules(in scope: NginxScope) -> [NginxDirective] {
@@ -63,10 +60,9 @@ extension NginxImport {
 
     /// `limit_except GET { deny all; }`: other methods than these are for some clients only.
     private func methods(_ limit: NginxDirective) -> [Step] {
-        // GET includes HEAD.
-        let names = limit.arguments + (limit.arguments.contains("GET") ? ["HEAD"] : [])
-        let others = Expression.not(.condition(.method, names.map { .exact($0) }))
-        return access(in: NginxScope(levels: [limit.block ?? []])).map { step in
+        let others = Expression.not(limit.methods)
+        let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
+        return access(in: NginxScope(levels: [rules])).map { step in
             if case .route(let when, let route) = step { .route(.all([others, when]), route) } else { step }
         }
     }
@@ -77,6 +73,13 @@ extension NginxImport {
         case "unix:": .condition(.client, [.exact("unix")])
         default: .condition(.client, [.exact(Network.written(network))])
         }
+    }
+}
+
+extension NginxDirective {
+    /// The requests with a method that a `limit_except` names; GET includes HEAD.
+    var methods: Expression {
+        .condition(.method, (arguments + (arguments.contains("GET") ? ["HEAD"] : [])).map { .exact($0) })
     }
 }
 

@@ -6,7 +6,13 @@ import Base
 extension NginxImport {
     /// The steps that refuse clients without access, and lead all others to what serves them.
     func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
-        asking(open(block, in: scope, location: location), in: scope)
+        let steps = asking(open(block, in: scope, location: location), in: scope)
+        // Other methods may need a password, or have a backend of their own.
+        guard let limit = scope.limit, let own = limit.block,
+            Self.serves(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
+        else { return steps }
+        let others = content(of: Self.serves(own) ? own : block, in: scope.entering(own), location: location)
+        return [.group(limit.methods, steps), .group(.constant(true), others)]
     }
 
     /// The same steps without authentication.
