@@ -55,4 +55,30 @@ import Testing
         let served = imported.yaml.split(separator: "\n      - ").filter { $0.contains("pool: ") }
         #expect(served.map { $0.contains("methods: [GET, HEAD]") } == [true, true], "\(imported.yaml)")
     }
+
+    @Test("a page that needs a password is not shown for another path")
+    func guardedPage() throws {
+        let password = "auth_basic A; auth_basic_user_file /users;"
+        let imported = try server(
+            "root /www; location / { try_files $uri $uri/ /index.html; } location = /index.html { \(password) }"
+        )
+        #expect(
+            imported.yaml.contains("- match: {path_regex: \".*/\"}\n        respond: {status: 501}"),
+            "\(imported.yaml)"
+        )
+        #expect(!imported.yaml.contains("try:"), "\(imported.yaml)")
+        let own = try server("root /www; location / { \(password) try_files $uri /index.html; }")
+        #expect(!own.yaml.contains("501"), "\(own.yaml)")
+    }
+
+    @Test("files that need the password of the application behind them are named")
+    func guardedApplication() throws {
+        let imported = try server(
+            "root /www; location / { try_files $uri @a; } "
+                + "location @a { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; }"
+        )
+        #expect(
+            imported.outcome.remarks.contains { $0.advice.hasPrefix("clients have to prove who they are for files") }
+        )
+    }
 }

@@ -15,6 +15,12 @@ extension NginxImport {
             else { return nil }
             route = other
             compareFields(of: other, in: scope)
+            if let tried = scope.tried, proof(in: scope) == nil,
+                ["basic_auth", "forward_auth", "jwt"].contains(where: { other.settings[$0] != nil })
+            {
+                let advice = "clients have to prove who they are for files, too; write a route for files alone"
+                remarks.add(.changed, tried.text, at: tried.place, advice)
+            }
         } else {
             route.settings = fileSettings(in: scope)
         }
@@ -109,6 +115,18 @@ extension NginxImport {
     /// Whether nginx would have a file run, or led its requests elsewhere, in place of sending it.
     func isCode(_ path: String, in scope: NginxScope) -> Bool {
         Self.codeEndings.contains(where: path.hasSuffix) || !(scope.location(for: path)?.showsFiles ?? true)
+            || isGuarded(path, in: scope)
+    }
+
+    /// Whether the location of a page asks clients for another proof than the place that leads there.
+    private func isGuarded(_ path: String, in scope: NginxScope) -> Bool {
+        guard let block = scope.location(for: path)?.directive.block, !scope.levels.contains(block) else {
+            return false
+        }
+        let there = scope.server.entering(block)
+        let names = ["auth_basic", "auth_request", "auth_jwt"]
+        return names.contains { there.isOn($0) }
+            && (names + ["auth_basic_user_file"]).contains { there.last($0)?.arguments != scope.last($0)?.arguments }
     }
 
     /// Steps for what must not be sent as a file: index pages that nginx has run, and files of that kind.
@@ -126,7 +144,9 @@ extension NginxImport {
         guard let directive = scope.last("index") ?? folder.directive else { return [] }
         var steps: [Step] = []
         let advice =
-            "Apus runs no code, and does not show it: let nginx go on with it on a port of its own, and lead there"
+            isGuarded((location?.beginning ?? "") + "/\(code)", in: scope)
+            ? "only some clients may see \(code): write a route for folders that asks who they are"
+            : "Apus runs no code, and does not show it: let nginx go on with it on a port of its own, and lead there"
         if let dot = code.lastIndex(of: "."), scope.location(for: "/x" + code[dot...])?.servesFiles ?? true,
             Self.codeEndings.contains(String(code[dot...])), location?.mayEndInSlash ?? true
         {
