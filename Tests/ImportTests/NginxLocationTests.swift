@@ -81,4 +81,14 @@ import Testing
             imported.outcome.remarks.contains { $0.advice.hasPrefix("clients have to prove who they are for files") }
         )
     }
+
+    @Test("redirects to a folder and refusals have the fields of their location")
+    func ownAnswers() throws {
+        let yaml = try server(
+            "add_header A b always; location /in/ { proxy_pass http://10.0.0.1; } location /out { deny all; }"
+        ).yaml
+        for target in ["redirect: {path: /in/}", "respond: {status: 403}"] {
+            #expect(yaml.contains("response_headers: {add: {A: b}}\n        \(target)"), "\(yaml)")
+        }
+    }
 }

@@ -10,6 +10,7 @@ extension NginxImport {
         if isRefused != .constant(false), !isEitherEnough(in: scope) {
             var route = WrittenRoute.status(403)
             route.origin = rules(in: scope).last { $0.name == "deny" }?.origin
+            route.settings = responseHeaders(in: scope, status: 403)
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
             steps.append(.route(isRefused, route))
         }

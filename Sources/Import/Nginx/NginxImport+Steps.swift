@@ -19,7 +19,7 @@ extension NginxImport {
             let locations = NginxLocation.ordered(block).filter {
                 $0.kind != .exact || !pages.contains($0.text) || $0.isForwarded || $0.isInternal
             }
-            steps.steps += slashes(locations)
+            steps.steps += slashes(locations, in: scope)
             // A route for /path/ has /path too, which nginx leaves to the location of that name.
             for location in locations where location.isPrefix {
                 guard locations.contains(where: { $0.isPrefix && $0.text == location.text + "/" }) else { continue }
@@ -89,19 +89,28 @@ extension NginxImport {
     }
 
     /// nginx leads from /path to /path/ where a location for the latter leads to a backend.
-    private func slashes(_ locations: [NginxLocation]) -> [Step] {
+    private func slashes(_ locations: [NginxLocation], in scope: NginxScope) -> [Step] {
         let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.text))
-        let paths = locations.filter { location in
-            location.isPrefix && location.text.count > 1 && location.text.hasSuffix("/")
-                && !exact.contains(String(location.text.dropLast()))
-                && location.isForwarded
-        }.map { String($0.text.dropLast()) }
-        guard !paths.isEmpty else { return [] }
-        var route = WrittenRoute(target: Settings())
-        route.target["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
-        let expression = Pattern.expression(of: paths.sorted().map { .exact($0) })
-        let pattern = paths.count == 1 ? Pattern.exact(paths[0]) : Pattern(kind: .whole, text: expression)
-        return [.route(.condition(.path, [pattern]), route)]
+        // The redirect has the fields of the location that it leads to.
+        var groups: [(fields: Settings, paths: [String])] = []
+        for location in locations where location.isPrefix && location.isForwarded {
+            let path = String(location.text.dropLast())
+            guard !path.isEmpty, location.text.hasSuffix("/"), !exact.contains(path) else { continue }
+            let fields = responseHeaders(in: scope.entering(location.directive.block ?? []), status: 301)
+            if let index = groups.firstIndex(where: { $0.fields == fields }) {
+                groups[index].paths.append(path)
+            } else {
+                groups.append((fields, [path]))
+            }
+        }
+        return groups.map { fields, paths in
+            var route = WrittenRoute(target: Settings())
+            route.target["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
+            route.settings = fields
+            let expression = Pattern.expression(of: paths.sorted().map { .exact($0) })
+            let pattern = paths.count == 1 ? Pattern.exact(paths[0]) : Pattern(kind: .whole, text: expression)
+            return .route(.condition(.path, [pattern]), route)
+        }
     }
 
     /// Puts comments above the first route.
