@@ -48,6 +48,7 @@ extension NginxImport {
 
     private func listener(at address: String, _ entries: [Entry], _ scope: NginxScope) -> Site.Listener {
         let main = entries.firstIndex { $0.listen.isDefault } ?? 0
+        let entries = entries.contains(where: \.listen.isSecure) ? guarded(entries, main: main, scope) : entries
         let listen = entries[main].listen
         let name = Naming.free(listen.name, taken: site.listeners.map(\.name))
         var listener = Site.Listener(name: name, address: address)
@@ -141,10 +142,45 @@ extension NginxImport {
         }
     }
 
+    /// What a server asks of the certificates of clients.
+    private struct Verification {
+        var directive: NginxDirective
+        var ca: String
+        var lists: String?
+        var isRequired: Bool { directive.argument == "on" }
+    }
+
+    private func verification(of entry: Entry, _ scope: NginxScope) -> Verification? {
+        let inner = scope.entering(entry.server.block ?? [])
+        guard let directive = inner.last("ssl_verify_client"), directive.argument != "off",
+            let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
+        else { return nil }
+        let lists = inner.last("ssl_crl").map { path($0.argument) }
+        return Verification(directive: directive, ca: path(authority.argument), lists: lists)
+    }
+
+    /// The servers of an address, where those that ask more of clients than the listener does refuse the others.
+    private func guarded(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
+        let all = entries.map { verification(of: $0, scope) }
+        guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
+        return zip(entries, all).map { entry, own in
+            guard let own else { return entry }
+            var entry = entry
+            if own.ca != first.ca || own.lists != first.lists {
+                let advice = "a listener has one ca and one crl for clients: give this server an address of its own"
+                let comment = remarks.add(.refused, own.directive.text, at: own.directive.place, advice)
+                entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
+            } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
+                entry.steps.insert(made.refusingWithoutCertificate(status: 400), at: 0)
+            }
+            return entry
+        }
+    }
+
     private func tls(_ entries: [Entry], _ scope: NginxScope) -> Settings {
         var tls = Settings()
         var certificates: [Setting] = []
-        var clients: [(mode: String, ca: String, lists: String?)?] = []
+        let clients = entries.map { verification(of: $0, scope) }
         for entry in entries {
             let inner = scope.entering(entry.server.block ?? [])
             let keys = inner.all("ssl_certificate_key")
@@ -153,12 +189,6 @@ extension NginxImport {
                 let pair: Setting = ["certificate": .text(path(certificate.argument)), "key": .text(path(key))]
                 if !certificates.contains(pair) { certificates.append(pair) }
             }
-            let mode = inner.last("ssl_verify_client")?.argument ?? "off"
-            let authority = (inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate"))?.argument
-            let lists = inner.last("ssl_crl").map { path($0.argument) }
-            clients.append(
-                mode == "off" ? nil : authority.map { (mode == "on" ? "required" : "optional", path($0), lists) }
-            )
         }
         tls["certificates"] = .list(certificates)
         let protocols = scope.entering(entries[0].server.block ?? []).last("ssl_protocols")?.arguments
@@ -171,7 +201,7 @@ extension NginxImport {
             tls["client_certificates.ca"] = .text(client.ca)
             tls["client_certificates.crl"] = client.lists.map { .text($0) }
             // Where some servers of an address ask for no certificate, the listener cannot require one.
-            if client.mode == "optional" || clients.contains(where: { $0 == nil }) {
+            if clients.contains(where: { $0?.isRequired != true }) {
                 tls["client_certificates.mode"] = "optional"
             }
         }

@@ -89,9 +89,7 @@ struct NginxText {
             switch variable {
             case "is_args": made.name(of: "${query}", matching: ".", "?", as: "is-args")
             case "https": made.name(of: "${scheme}", matching: "^https$", "on", as: "https")
-            // Whoever has a certificate that does not count is turned away.
-            case "ssl_client_verify":
-                made.name(of: "${certificate_subject}", matching: ".", "SUCCESS", else: "NONE", as: "client-verify")
+            case "ssl_client_verify": made.verification
             default: nil
             }
         return name.map { "${map:\($0)}" }

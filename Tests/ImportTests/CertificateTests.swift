@@ -1,0 +1,40 @@
+import ApusConfiguration
+import Testing
+
+@testable import Import
+
+/// Sites that share an address, and have certificates of their own.
+@Suite("Certificates of several sites") struct CertificateTests {
+    private func sites(_ one: String, _ other: String) throws -> Imported {
+        let servers = [("a", one), ("b", other)].map { name, text in
+            "server { listen 443 ssl; server_name \(name).example; \(text) location / { return 204; } }"
+        }
+        return try nginx(
+            "ssl_certificate /a.pem; ssl_certificate_key /a.pem; " + servers.joined(separator: "\n"),
+            others: ["/a.pem": "", "/ca.pem": "", "/other.pem": ""]
+        )
+    }
+
+    private static let required = "ssl_client_certificate /ca.pem; ssl_verify_client on;"
+
+    @Test(
+        "a site that requires a certificate does so beside one that does not",
+        arguments: ["", "ssl_client_certificate /ca.pem; ssl_verify_client optional;"]
+    )
+    func requiredByOne(other: String) throws {
+        let yaml = try sites(other, Self.required).yaml
+        #expect(yaml.contains("client_certificates: {ca: /ca.pem, mode: optional}"), "\(yaml)")
+        let refusal = "- match: {host: b.example, maps: {client-verify: NONE}}\n        respond: {status: 400}"
+        #expect(yaml.contains("routes:\n      \(refusal)"), "\(yaml)")
+    }
+
+    @Test("the clients of one authority do not get into the site of another")
+    func twoAuthorities() throws {
+        let imported = try sites(Self.required, Self.required.replacing("/ca.pem", with: "/other.pem"))
+        #expect(
+            imported.yaml.contains("- match: {host: b.example}\n        respond: {status: 403}"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.remarks == ["2 refused ssl_verify_client on"])
+    }
+}
