@@ -37,4 +37,10 @@ import Testing
         )
         #expect(imported.remarks == ["2 refused ssl_verify_client on"])
     }
+
+    @Test("a certificate that is missing is named though the listener has another")
+    func oneMissing() throws {
+        let imported = try sites("", "ssl_certificate /gone.pem; ssl_certificate_key /gone.key;")
+        #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
+    }
 }

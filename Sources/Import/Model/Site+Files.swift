@@ -33,6 +33,9 @@ extension Site {
             }
             let authority = tls.settings["client_certificates.ca"]?.text
             if !certificates.isEmpty, isThere(authority), isThere(tls.settings["client_certificates.crl"]?.text) {
+                for path in tls.settings["certificates"]?.texts ?? [] where !isThere(path) {
+                    tell(path, "clients of its names get another certificate of \(listeners[index].name)")
+                }
                 listeners[index].settings["tls.certificates"] = .list(certificates)
                 continue
             }
