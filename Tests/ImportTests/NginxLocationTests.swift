@@ -91,4 +91,10 @@ import Testing
             #expect(yaml.contains("response_headers: {add: {A: b}}\n        \(target)"), "\(yaml)")
         }
     }
+
+    @Test("a backend gets no empty Cookie where the client has sent none")
+    func sameField() throws {
+        let yaml = try server("location / { proxy_set_header Cookie $http_cookie; proxy_pass http://10.0.0.1; }").yaml
+        #expect(!yaml.contains("request_headers"), "\(yaml)")
+    }
 }

@@ -85,7 +85,13 @@ extension NginxImport {
         }
         if let text = NginxText(scope: scope).template(value) {
             // A service that knows the client names it by this field itself.
-            if text == "${header:\(name.lowercased())}", !value.contains("$http_") { return }
+            let isSame = text == "${header:\(name.lowercased())}"
+            if isSame, !value.contains("$http_") { return }
+            // The client's field goes on anyway, and nginx sends no empty one in place of a missing one.
+            let isPassed = scope.isOn("proxy_pass_request_headers", otherwise: true)
+            if isSame, isPassed, ["cookie", "authorization", "origin", "referer", "range"].contains(name.lowercased()) {
+                return
+            }
             settings[["request_headers", "set", name]] = .text(text)
             return
         }
