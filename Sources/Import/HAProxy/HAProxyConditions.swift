@@ -80,6 +80,7 @@ struct HAProxyConditions {
         case "FALSE": .constant(false)
         case "LOCALHOST": .condition(.client, [.exact("127.0.0.0/8")])
         case "HTTP_URL_SLASH", "HTTP_URL_ABS", "HTTP_URL_STAR": .unknown(name)
+        case "METH_GET": .condition(.method, [.exact("GET"), .exact("HEAD")])
         case _ where name.hasPrefix("METH_"): .condition(.method, [.exact(String(name.dropFirst(5)))])
         default: .unknown(name)
         }
