@@ -12,4 +12,19 @@ import Testing
         let yaml = try site("http-request deny if METH_GET").yaml
         #expect(yaml.contains("- match: {methods: [GET, HEAD]}\n        respond: {status: 403}"), "\(yaml)")
     }
+
+    @Test(
+        "no server gets the requests for a backend's statistics, and all others go on",
+        arguments: [
+            ("/stats", "{path_regex: \"/stats.*\"}"), ("/?stats", "{path: /, query: {stats: {present: true}}}"),
+        ]
+    )
+    func statistics(uri: String, match: String) throws {
+        let imported = try site("", backend: "stats uri \(uri)\n\(Self.server)")
+        #expect(
+            imported.yaml.contains("- match: \(match)\n        respond: {status: 501}\n      - pool: app"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.remarks == ["8 unserved stats uri \(uri)"])
+    }
 }

@@ -22,9 +22,6 @@ extension HAProxyImport {
             site.hasListeners = true
             return
         }
-        if let stats = section.last("stats uri") ?? section.last("stats enable"), leads {
-            remarks.add(.unserved, stats.text, at: stats.place, "apus top, apus pools and the admin API tell this")
-        }
         site.hasListeners = true
         for line in section.all("bind") where HAProxyBind.all(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
@@ -120,11 +117,7 @@ extension HAProxyImport {
             routing += backends(line, others: others).map { .group(.all([when, $0]), $1) }
         }
         routing += others
-        if let path = section.statistics {
-            // The page has all paths that begin so, and no backend gets them.
-            routing.insert(.route(.condition(.path, [Pattern(kind: .prefix, text: path)]), .status(501)), at: 0)
-        }
-        var steps = rules.steps(before: routing)
+        var steps = rules.steps(before: statistics(of: section) + routing)
         if let monitor = section.last("monitor-net"), let network = monitor.arguments.first {
             let client = Expression.condition(.client, [.exact(Network.written(network))])
             steps.insert(.route(client, .status(200)), at: 0)
@@ -135,6 +128,20 @@ extension HAProxyImport {
         return steps
     }
 
+    /// The step in the place of a section's page with statistics: it has all paths that begin so, and no server gets them.
+    private func statistics(of section: HAProxySection) -> [Step] {
+        guard section.listenerKind == .http, let path = section.statistics,
+            let line = section.last("stats uri") ?? section.last("stats enable")
+        else { return [] }
+        remarks.add(.unserved, line.text, at: line.place, "apus top, apus pools and the admin API tell this")
+        var when = Expression.condition(.path, [Pattern(kind: .prefix, text: path)])
+        // Without the parameter, `/?stats` would take every request.
+        if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
+            when = .all([.condition(.path, [.exact(path)]), .condition(.query(String(name)), [.anything])])
+        }
+        return [.route(when, .status(501))]
+    }
+
     func steps(toBackend name: String, _ line: HAProxyLine) -> [Step] {
         var route = WrittenRoute.pool(Self.pool(name))
         route.origin = line.origin
@@ -142,7 +149,7 @@ extension HAProxyImport {
         let rules = rules(backend)
         guard backend.hasServers else {
             // As HAProxy answers while a backend has no server.
-            return rules.steps(before: [.route(.constant(true), answer(without: backend))])
+            return rules.steps(before: statistics(of: backend) + [.route(.constant(true), answer(without: backend))])
         }
         route.settings = answers(backend.own ?? [])
         route.settings[["response_headers", "add", "Set-Cookie"]] = mark(of: backend).map { .text($0) }
@@ -152,7 +159,7 @@ extension HAProxyImport {
             (one.target, one.origin) = (WrittenRoute.pool(pool).target, line.origin)
             return .route(rules.conditions.condition(of: line), one)
         }
-        return rules.steps(before: chosen + [.route(.constant(true), route)])
+        return rules.steps(before: statistics(of: backend) + chosen + [.route(.constant(true), route)])
     }
 
     /// The pool with the only server that a `use-server` names; nil where there is none.
