@@ -27,4 +27,18 @@ import Testing
         )
         #expect(imported.remarks == ["8 unserved stats uri \(uri)"])
     }
+
+    @Test(
+        "a backend changes a request's fields after its frontend",
+        arguments: [
+            ("set-header X-A front", "set-header x-a back", "request_headers: {set: {x-a: back}}"),
+            ("del-header X-A", "set-header X-A back", "request_headers: {set: {X-A: back}}"),
+            ("set-header X-A front", "del-header X-A", "request_headers: {remove: [X-A]}"),
+            ("set-header Host a.example", "set-header Host b.example", "rewrite: {host: b.example}"),
+        ]
+    )
+    func fields(front: String, back: String, wanted: String) throws {
+        let yaml = try site("http-request \(front)", backend: "http-request \(back)\n\(Self.server)").yaml
+        #expect(yaml.contains(wanted), "\(yaml)")
+    }
 }

@@ -230,6 +230,28 @@ extension HAProxyRules {
     }
 }
 
+extension Settings {
+    /// Lets what a backend's rules set or remove count, since they see a request after those of the frontend.
+    mutating func keepRequestChanges(of backend: Settings) {
+        if let host = backend["rewrite.host"] { self["rewrite.host"] = host }
+        let set = backend["request_headers.set"]?.settings.entries ?? []
+        let removed = backend["request_headers.remove"]?.elements ?? []
+        let names = Set((set.map(\.key) + removed.compactMap(\.text)).map { $0.lowercased() })
+        guard !names.isEmpty else { return }
+        for kind in ["set", "add"] {
+            let all = self[["request_headers", kind]]?.settings.entries ?? []
+            let own = backend[["request_headers", kind]]?.settings.entries ?? []
+            let kept =
+                all.filter { !names.contains($0.key.lowercased()) } + own.filter { names.contains($0.key.lowercased()) }
+            self[["request_headers", kind]] = kept.isEmpty ? nil : .mapping(Settings(entries: kept))
+        }
+        let others = (self["request_headers.remove"]?.elements ?? []).filter {
+            !names.contains($0.text?.lowercased() ?? "")
+        }
+        self["request_headers.remove"] = (others + removed).isEmpty ? nil : .list(others + removed)
+    }
+}
+
 extension String {
     fileprivate func trimmingSuffix(_ suffix: String) -> String {
         hasSuffix(suffix) ? String(dropLast(suffix.count)) : self

@@ -124,6 +124,9 @@ struct HAProxyRules {
                     return [(.all([when, change.when]), changed), (when, route)]
                 }
             }
+            for index in variants.indices where variants[index].1.isForwarded {
+                variants[index].1.settings.keepRequestChanges(of: route.settings)
+            }
             if variants.count == 1 { return .route(variants[0].0, variants[0].1) }
             return .group(.constant(true), variants.map { .route($0.0, $0.1) })
         }
