@@ -41,4 +41,11 @@ import Testing
         let yaml = try site("http-request \(front)", backend: "http-request \(back)\n\(Self.server)").yaml
         #expect(yaml.contains(wanted), "\(yaml)")
     }
+
+    @Test("the realm is the section's name where a rule names none")
+    func realm() throws {
+        let rule = "http-request auth unless { http_auth(team) }"
+        let yaml = try site(rule, backend: "\(Self.server)\nuserlist team\nuser a insecure-password b").yaml
+        #expect(yaml.contains("realm: web"), "\(yaml)")
+    }
 }

@@ -58,6 +58,7 @@ extension HAProxyRules {
         guard let users = users[String(match.output.1)]?.passwords(of: groups) else { return nil }
         var settings = Settings()
         settings["users"] = users
+        if !section.name.isEmpty { settings["realm"] = .text(section.name) }
         if let index = line.words.firstIndex(of: "realm"), index + 1 < line.words.count {
             settings["realm"] = .text(line.words[index + 1])
         }
