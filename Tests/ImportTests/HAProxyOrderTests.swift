@@ -48,4 +48,19 @@ import Testing
         let yaml = try site(rule, backend: "\(Self.server)\nuserlist team\nuser a insecure-password b").yaml
         #expect(yaml.contains("realm: web"), "\(yaml)")
     }
+
+    @Test(
+        "a user has to be in the lists of both frontend and backend",
+        arguments: [("b", "users: {b: \"{PLAIN}y\"}"), ("c", "respond: {status: 403}")]
+    )
+    func twoLists(name: String, wanted: String) throws {
+        let lists =
+            "userlist all\nuser a insecure-password x\nuser b insecure-password y\n"
+            + "userlist few\nuser \(name) insecure-password y"
+        let yaml = try site(
+            "http-request auth unless { http_auth(all) }",
+            backend: "http-request auth unless { http_auth(few) }\n\(Self.server)\n\(lists)"
+        ).yaml
+        #expect(yaml.contains(wanted), "\(yaml)")
+    }
 }

@@ -62,9 +62,18 @@ extension HAProxyRules {
         if let index = line.words.firstIndex(of: "realm"), index + 1 < line.words.count {
             settings["realm"] = .text(line.words[index + 1])
         }
-        let value = Setting.mapping(settings)
         let asked = Expression.all(others).resolvedAlone
-        return [Change(when: asked, isForAnswers: true, isGuard: true) { $0["basic_auth"] = value }]
+        return [
+            Change(when: asked, isForAnswers: true, isGuard: true) { route in
+                var own = settings
+                // A request has one password, so its user has to be in the list of each rule.
+                if let others = route["basic_auth"]?.settings {
+                    let both = users.settings.entries.filter { others[["users", $0.key]] == $0.value }
+                    own["users"] = both.isEmpty ? nil : .mapping(Settings(entries: both))
+                }
+                route["basic_auth"] = .mapping(own)
+            }
+        ]
     }
 }
 
