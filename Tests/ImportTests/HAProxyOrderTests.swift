@@ -63,4 +63,34 @@ import Testing
         ).yaml
         #expect(yaml.contains(wanted), "\(yaml)")
     }
+
+    @Test("later conditions look at the path with its new beginning")
+    func newBeginning() throws {
+        let yaml = try site(
+            "http-request replace-path /api/(.*) /\\1\nuse_backend other if { path_beg /users/ }",
+            backend: "http-request deny if { path /admin }\n\(Self.server)"
+        ).yaml
+        #expect(yaml.contains("- match: {path: /api/admin}\n        respond: {status: 403}"), "\(yaml)")
+        let users = "- match: {path_prefix: /api/users}\n        rewrite: {path_prefix: /users}\n        pool: other"
+        #expect(yaml.contains(users), "\(yaml)")
+    }
+
+    @Test("requests get 501 where nobody can say what later conditions see of their path")
+    func unknownPath() throws {
+        let imported = try site(
+            "http-request replace-path ^/v[0-9]+/(.*) /\\1",
+            backend: "http-request deny if { path /admin }\n\(Self.server)"
+        )
+        #expect(imported.yaml.contains("501") && !imported.yaml.contains("rewrite"), "\(imported.yaml)")
+        #expect(imported.remarks.map { $0.hasPrefix("4 unserved http-request replace-path") } == [true])
+    }
+
+    @Test("a second change of the path is named")
+    func secondChange() throws {
+        let imported = try site(
+            "http-request replace-path /a/(.*) /b/\\1",
+            backend: "http-request replace-path /b/(.*) /c/\\1\n\(Self.server)"
+        )
+        #expect(imported.remarks.map { $0.hasPrefix("4 changed http-request replace-path") } == [true])
+    }
 }

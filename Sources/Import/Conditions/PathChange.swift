@@ -25,6 +25,12 @@ struct PathChange {
         }
     }
 
+    /// What later conditions see of it.
+    var kind: MovedPath.Kind {
+        guard let prefix, let replaced else { return target.contains("$") ? .other : .fixed(target) }
+        return .prefix(old: replaced + "/", new: prefix.hasSuffix("/") ? prefix : prefix + "/")
+    }
+
     private mutating func whole(_ target: String) {
         guard !target.contains("$1") else { return }
         (condition, self.target) = (.constant(true), target)

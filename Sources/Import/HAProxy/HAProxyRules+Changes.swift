@@ -203,7 +203,11 @@ extension HAProxyRules {
         if change.prefix == nil, target == "${path}" { return [] }
         let meaning = PathMeaning(groups: change.expression, prefix: change.replaced)
         return [
-            Change(when: Expression.all([when, change.condition]).resolvedAlone, meaning: meaning, setsPath: true) {
+            Change(
+                when: Expression.all([when, change.condition]).resolvedAlone,
+                meaning: meaning,
+                newPath: change.kind
+            ) {
                 settings in
                 if let prefix = change.prefix {
                     settings["rewrite.path_prefix"] = .text(prefix)
@@ -222,7 +226,7 @@ extension HAProxyRules {
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         if text == "${path}", isKept { return [] }
         return [
-            Change(when: when.resolvedAlone, setsPath: true) { settings in
+            Change(when: when.resolvedAlone, newPath: parts[0].contains("${") ? .other : .fixed(parts[0])) { settings in
                 settings["rewrite.path"] = .text(parts[0])
                 if parts.count == 2 || !isKept { settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             }

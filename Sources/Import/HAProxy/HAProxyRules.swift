@@ -22,7 +22,7 @@ struct HAProxyRules {
         /// What a new path means of the one that was asked.
         var meaning: PathMeaning?
         /// Whether backends get another path by it.
-        var setsPath = false
+        var newPath: MovedPath.Kind?
         /// What clients get in place of a backend's answer, where the change cannot be carried over.
         var answer: WrittenRoute?
         var apply: (inout Settings) -> Void = { _ in }
@@ -35,24 +35,20 @@ struct HAProxyRules {
     private static let changeLimit = 3
 
     /// The steps of the section's rules, and after them the following steps with the changes that the rules make.
-    func steps(before following: [Step]) -> [Step] {
+    func steps(before later: [Step]) -> [Step] {
         var steps: [Step] = []
         var changes: [Change] = []
         // Requests that an `allow` rule lets pass skip all later rules of its kind.
         var allowed: [String: [Expression]] = [:]
         // Later rules see the path that an earlier one has set.
-        var moved: [(when: Expression, path: String)] = []
-        for line in section.lines.inOrderOfRules where line.name != "acl" {
+        var moved: [MovedPath] = []
+        let lines = section.lines.inOrderOfRules.filter { $0.name != "acl" }
+        for (index, line) in lines.enumerated() {
             let isTCP = line.name.hasPrefix("tcp-request")
             // Rules for answers, and old redirects, are none that `allow` lets a request skip.
             let kind = isTCP ? line.name : line.words[0]
-            let own = moved.reduce(conditions.condition(of: line)) { $0.seeing($1.path, where: $1.when) }
+            let own = moved.reduce(conditions.condition(of: line)) { $1.seen(in: $0) }
             let when = Expression.all([own] + allowed[kind, default: []].map { .not($0) }).resolvedAlone
-            if line.name == "http-request set-path", let path = line.arguments.first, path.hasPrefix("/"),
-                !path.contains("%")
-            {
-                moved.insert((when, path), at: 0)
-            }
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknown { allowed[kind, default: []].append(when) }
             } else if let limit = limit(line, when) {
@@ -64,36 +60,68 @@ struct HAProxyRules {
             } else if let rules = answerRules(line, when) {
                 changes += rules
             } else if let change = change(line, when: when) {
-                changes += change
+                changes += change.map { followed($0, of: line, lines[(index + 1)...], later, &moved) }
             } else if case .refused? = HAProxyTable.rule(for: line.name)?.chosen(for: line.arguments) {
                 // It may have turned away anybody.
                 steps.append(.route(when, .status(403)))
             }
         }
-        let isTooMuch =
-            changes.count { $0.when != .constant(true) && !$0.isGuard && $0.answer == nil } > Self.changeLimit
-        if isTooMuch, let first = section.lines.first {
-            remarks.add(
-                .missing,
-                "\(section.kind) \(section.name)",
-                at: first.place,
-                "changes under conditions: write them for the routes that need them"
-            )
-            let advice = "paths change under too many conditions: write a route with rewrite for each"
-            changes = changes.compactMap { change in
-                if change.when == .constant(true) || change.isGuard || change.answer != nil { return change }
-                guard !change.setsPath else {
-                    let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: first.place, advice)
-                    return Change(when: change.when, answer: .unserved(comment))
-                }
-                return change.otherwise.map { Change(when: .constant(true), apply: $0) }
-            }
-        }
-        let following = moved.reduce(following) { steps, moved in steps.map { $0.seeing(moved.path, where: moved.when) }
-        }
+        changes = limited(changes)
+        let following = moved.reduce(later) { steps, moved in steps.map(moved.seen) }
         return (steps + following).enumerated().map { index, step in
             Self.changed(step, index < steps.count ? changes.filter(\.isForAnswers) : changes)
         }
+    }
+
+    /// The changes, without those under conditions where these are too many.
+    private func limited(_ changes: [Change]) -> [Change] {
+        let count = changes.count { $0.when != .constant(true) && !$0.isGuard && $0.answer == nil }
+        guard count > Self.changeLimit, let first = section.lines.first else { return changes }
+        let text = "\(section.kind) \(section.name)"
+        remarks.add(
+            .missing,
+            text,
+            at: first.place,
+            "changes under conditions: write them for the routes that need them"
+        )
+        let advice = "paths change under too many conditions: write a route with rewrite for each"
+        return changes.compactMap { change in
+            if change.when == .constant(true) || change.isGuard || change.answer != nil { return change }
+            guard change.newPath == nil else {
+                return Change(
+                    when: change.when,
+                    answer: .unserved(remarks.add(.unserved, text, at: first.place, advice))
+                )
+            }
+            return change.otherwise.map { Change(when: .constant(true), apply: $0) }
+        }
+    }
+
+    /// A change, whose new path later rules and steps see from now on; 501 where they cannot.
+    private func followed(
+        _ change: Change,
+        of line: HAProxyLine,
+        _ rules: ArraySlice<HAProxyLine>,
+        _ steps: [Step],
+        _ moved: inout [MovedPath]
+    ) -> Change {
+        guard let kind = change.newPath else { return change }
+        let path = MovedPath(when: change.when, kind: kind)
+        // Rules for answers look at no path, and `use_backend` is among the steps.
+        let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
+        guard later.allSatisfy(path.canFollow), steps.allSatisfy(path.canFollow) else {
+            let advice = "later conditions look at the new path: write routes for the path that clients ask"
+            return Change(
+                when: change.when,
+                answer: .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
+            )
+        }
+        if !moved.isEmpty || steps.contains(where: \.changesPath) {
+            let advice = "a route changes a path once: of several rules for a request, backends get the path of one"
+            remarks.add(.changed, line.text, at: line.place, advice)
+        }
+        moved.insert(path, at: 0)
+        return change
     }
 
     private func commented(_ route: WrittenRoute, _ line: HAProxyLine, _ when: Expression) -> WrittenRoute {
@@ -277,6 +305,16 @@ extension WrittenRoute {
         var route = answer
         (route.match, route.origin, route.comments) = (match, origin, comments + answer.comments)
         return route
+    }
+}
+
+extension Step {
+    /// Whether any of its routes gives backends another path.
+    fileprivate var changesPath: Bool {
+        switch self {
+        case .route(_, let route): ["rewrite.path", "rewrite.path_prefix"].contains { route.settings[$0] != nil }
+        case .group(_, let inner): inner.contains(where: \.changesPath)
+        }
     }
 }
 

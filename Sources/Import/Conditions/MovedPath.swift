@@ -1,0 +1,94 @@
+import ApusConfiguration
+
+/// A path that a rule has set for some requests: later conditions look at it, where routes look at the one that was asked.
+struct MovedPath {
+    /// What the rule has made of the path.
+    enum Kind {
+        /// The same path for all these requests.
+        case fixed(String)
+        /// Another beginning; both end in a slash.
+        case prefix(old: String, new: String)
+        /// Anything else.
+        case other
+    }
+
+    /// The requests that have it.
+    var when: Expression
+    var kind: Kind
+
+    /// Whether a condition on the new path can be written as one on the path that was asked.
+    func canFollow(_ expression: Expression) -> Bool {
+        switch expression {
+        case .condition(let condition):
+            condition.subject != .path || condition.patterns.allSatisfy { asked(for: $0) != nil }
+        case .not(let inner): canFollow(inner)
+        case .all(let parts), .any(let parts): parts.allSatisfy(canFollow)
+        case .constant, .secure, .port, .unknown: true
+        }
+    }
+
+    /// The same for all conditions of a step.
+    func canFollow(_ step: Step) -> Bool {
+        switch step {
+        case .route(let when, _): canFollow(when)
+        case .group(let when, let inner): canFollow(when) && inner.allSatisfy(canFollow)
+        }
+    }
+
+    /// The expression as one on the path that was asked; conditions that cannot be followed stay as they are.
+    func seen(in expression: Expression) -> Expression {
+        switch expression {
+        case .condition(let condition) where condition.subject == .path && canFollow(expression):
+            let plain = Expression.condition(.path, condition.patterns)
+            let asked = Expression.any(condition.patterns.compactMap(asked)).resolved(.init())
+            guard asked != plain else { return expression }
+            // Most conditions are for other paths than those that are moved, and need no opposite then.
+            let isApart = condition.patterns.allSatisfy(isApart)
+            let others = isApart ? plain : .all([.not(when), plain])
+            let holds = asked == .constant(false) ? others : .any([.all([when, asked]), others])
+            return condition.isNegated ? .not(holds) : holds
+        case .not(let inner): return .not(seen(in: inner))
+        case .all(let parts): return .all(parts.map(seen))
+        case .any(let parts): return .any(parts.map(seen))
+        case .constant, .condition, .secure, .port, .unknown: return expression
+        }
+    }
+
+    /// The same for all conditions of a step.
+    func seen(in step: Step) -> Step {
+        switch step {
+        case .route(let when, let route): .route(seen(in: when), route)
+        case .group(let when, let inner): .group(seen(in: when), inner.map(seen))
+        }
+    }
+
+    /// The paths that were asked where the new one matches a pattern; nil where that is not known.
+    private func asked(for pattern: Pattern) -> Expression? {
+        switch kind {
+        case .fixed(let path):
+            return .constant((try? Regex(pattern.expression)).map { path.wholeMatch(of: $0) != nil } ?? false)
+        case .prefix(let old, let new):
+            if pattern.kind == .suffix, !pattern.text.contains("/") { return .condition(.path, [pattern]) }
+            guard [.exact, .prefix].contains(pattern.kind) else { return nil }
+            let (text, start) = (pattern.folded(pattern.text), pattern.folded(new))
+            if pattern.kind == .prefix, start.hasPrefix(text) { return .constant(true) }
+            guard text.hasPrefix(start) else { return .constant(false) }
+            var earlier = pattern
+            earlier.text = old + pattern.text.dropFirst(new.count)
+            return .condition(.path, [earlier])
+        case .other: return nil
+        }
+    }
+
+    /// Whether a pattern matches no path that is moved.
+    private func isApart(_ pattern: Pattern) -> Bool {
+        guard case .prefix(let old, _) = kind, [.exact, .prefix].contains(pattern.kind) else { return false }
+        let (text, start) = (pattern.folded(pattern.text), pattern.folded(old))
+        return !text.hasPrefix(start) && !start.hasPrefix(text)
+    }
+}
+
+extension Pattern {
+    /// A text in lower case where the pattern ignores case.
+    fileprivate func folded(_ text: String) -> String { ignoresCase ? text.lowercased() : text }
+}
