@@ -14,6 +14,7 @@ import Testing
         filters: String = "[]",
         manager: String = "stat_prefix: x",
         chain: String = "name: x",
+        network: String = "",
         cluster: String = "name: a",
         more: String = "node: {}"
     ) throws -> Imported {
@@ -30,7 +31,7 @@ import Testing
                 address: {socket_address: {address: 127.0.0.1, port_value: 8080}}
                 filter_chains:
                 - \(chain)
-                  filters:
+                  filters:\(network.isEmpty ? "" : "\n      - \(network)")
                   - name: envoy.filters.network.http_connection_manager
                     typed_config:
                       \(manager)
@@ -152,5 +153,12 @@ import Testing
         )
         #expect(other.yaml.contains("upgrades: websocket") || other.yaml.contains("upgrades: [websocket]"))
         #expect(other.configuration.pools.first { $0.name == "a" }?.panicThreshold == 70, "\(other.yaml)")
+    }
+
+    @Test("a filter that keeps connections out closes its listener")
+    func guardedConnections() throws {
+        let imported = try imported(network: "{name: envoy.filters.network.rbac}")
+        #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}\n"), "\(imported.yaml)")
+        #expect(imported.remarks.map { $0.hasSuffix("refused envoy.filters.network.rbac") } == [true])
     }
 }

@@ -110,7 +110,8 @@ extension EnvoyImport {
         }
     }
 
-    private func refused(_ filter: Document, _ advice: String) -> [Step] {
+    /// The step that refuses everybody in the place of a filter.
+    func refused(_ filter: Document, _ advice: String) -> [Step] {
         let text = filter["name"]?.text ?? "filter"
         return [
             .route(

@@ -38,6 +38,8 @@ extension EnvoyImport {
                         let when = Expression.all([Self.names(names, .serverName), others]).resolvedAlone
                         steps.append(.route(when, .pool(Naming.name(clusters))))
                     }
+                case "rbac", "ext_authz", "client_ssl_auth", "wasm":
+                    steps += refused(filter, "write routes with match.client for the clients that may connect")
                 default:
                     let text = filter["name"]?.text ?? "filter"
                     comments.append(remarks.add(.missing, text, at: place(filter.line), "has no counterpart"))
