@@ -43,4 +43,38 @@ import Testing
         let imported = try sites("", "ssl_certificate /gone.pem; ssl_certificate_key /gone.key;")
         #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
     }
+
+    private func chains(_ one: String, _ other: String) throws -> Imported {
+        let routes =
+            "{virtual_hosts: [{domains: ['*'], routes: [{match: {prefix: /}, direct_response: {status: 204}}]}]}"
+        let filters = "[{name: http_connection_manager, typed_config: {route_config: \(routes)}}]"
+        let pair = "tls_certificates: [{certificate_chain: {filename: /a.pem}, private_key: {filename: /a.pem}}]"
+        let chains = [("a", one), ("b", other)].map { name, checks in
+            let common = checks.isEmpty ? pair : "\(pair), validation_context: {\(checks)}"
+            let context = "{require_client_certificate: \(!checks.isEmpty), common_tls_context: {\(common)}}"
+            return
+                "{filter_chain_match: {server_names: [\(name).example]}, tls_context: \(context), filters: \(filters)}"
+        }
+        let address = "{socket_address: {address: 0.0.0.0, port_value: 443}}"
+        return try Imported(
+            "listeners: [{address: \(address), filter_chains: [\(chains.joined(separator: ", "))]}]",
+            "envoy.yaml",
+            others: ["/a.pem": "", "/ca.pem": "", "/other.pem": ""],
+            from: .envoy
+        )
+    }
+
+    @Test(
+        "no chain of Envoy takes more certificates than it did",
+        arguments: [
+            ("", "", "{host: a.example, maps: {client-verify: NONE}}"),
+            ("", "trusted_ca: {filename: /other.pem}", "{host: a.example}"),
+            (", match_subject_alt_names: [{exact: c}]", "trusted_ca: {filename: /ca.pem}", "{host: a.example}"),
+        ]
+    )
+    func chainsOfEnvoy(more: String, other: String, refused: String) throws {
+        let yaml = try chains("trusted_ca: {filename: /ca.pem}\(more)", other).yaml
+        #expect(yaml.contains("- match: \(refused)\n        respond: {status: 403}"), "\(yaml)")
+        #expect(yaml.contains("- match: {host: b.example}\n        respond: {status: 204}"), "\(yaml)")
+    }
 }

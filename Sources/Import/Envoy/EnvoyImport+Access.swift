@@ -16,6 +16,39 @@ extension EnvoyImport {
         }
     }
 
+    /// Steps that refuse clients whose certificates the listener takes, and a chain of filters did not.
+    func certificateGuards(_ chain: Document, among chains: [Document], _ listener: inout Site.Listener) -> [Step] {
+        func context(_ chain: Document) -> Document? {
+            chain["transport_socket", "typed_config"] ?? chain["tls_context"]
+        }
+        func checks(_ chain: Document) -> Document? { context(chain)?["common_tls_context"].flatMap(validation) }
+        func isRequired(_ chain: Document) -> Bool { context(chain)?["require_client_certificate"]?.isTrue ?? false }
+        func refusal(_ text: String, _ line: Int, _ advice: String) -> [Step] {
+            [.route(.constant(true), .status(403, comments: [remarks.add(.refused, text, at: place(line), advice)]))]
+        }
+        guard let own = checks(chain) else { return [] }
+        let common = context(chain)?["common_tls_context"]
+        let entries =
+            own.entries + (common?["combined_validation_context", "default_validation_context"]?.entries ?? [])
+        if let narrow = entries.first(where: { $0.key.contains("subject_alt_name") || $0.key.hasPrefix("verify_cert") })
+        {
+            return refusal(narrow.key, narrow.line, "all certificates of the ca count: let the backend look at them")
+        }
+        let authorities = chains.compactMap { checks($0)?["trusted_ca", "filename"]?.text }
+        if let last = authorities.last, own["trusted_ca", "filename"]?.text != last {
+            return refusal(
+                "trusted_ca",
+                own.line,
+                "a listener has one ca for clients: give this chain an address of its own"
+            )
+        }
+        guard isRequired(chain), !chains.allSatisfy(isRequired), !authorities.isEmpty else { return [] }
+        listener.settings["tls.client_certificates.mode"] = "optional"
+        let advice = "clients without a certificate are refused after the handshake, and on protocol: tcp all are"
+        remarks.add(.changed, "require_client_certificate", at: place(chain.line), advice)
+        return [made.refusingWithoutCertificate(status: 403)]
+    }
+
     /// `jwt_authn` with one provider for all requests; others close the listener.
     private func tokens(_ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
         let rules = config?["rules"]?.elements ?? []

@@ -19,11 +19,12 @@ extension EnvoyImport {
             if readTLS(chain, &listener) { isSecure = true }
             let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
             let others = self.others(chain["filter_chain_match"])
+            let guards = certificateGuards(chain, among: chains, &listener)
             for filter in chain["filters"]?.elements ?? [] {
                 let config = filter["typed_config"] ?? filter["config"] ?? filter
                 switch filter["name"]?.text?.split(separator: ".").last {
                 case "http_connection_manager":
-                    let inner = requests(config, &listener)
+                    let inner = guards + requests(config, &listener)
                     steps.append(.group(.all([Self.names(names, .host), others]).resolvedAlone, inner))
                 case "tcp_proxy":
                     listener.kind = .tcp
@@ -36,7 +37,8 @@ extension EnvoyImport {
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
                         let when = Expression.all([Self.names(names, .serverName), others]).resolvedAlone
-                        steps.append(.route(when, .pool(Naming.name(clusters))))
+                        // No route for connections can ask for a certificate.
+                        steps.append(.route(when, guards.isEmpty ? .pool(Naming.name(clusters)) : .status(403)))
                     }
                 case "rbac", "ext_authz", "client_ssl_auth", "wasm":
                     steps += refused(filter, "write routes with match.client for the clients that may connect")
