@@ -15,6 +15,7 @@ import Testing
         manager: String = "stat_prefix: x",
         chain: String = "name: x",
         network: String = "",
+        config: String = "name: x",
         cluster: String = "name: a",
         more: String = "node: {}"
     ) throws -> Imported {
@@ -36,7 +37,7 @@ import Testing
                     typed_config:
                       \(manager)
                       http_filters: \(filters)
-                      route_config: {virtual_hosts: [{\(host), routes: \(routes)}]}
+                      route_config: {\(config), virtual_hosts: [{\(host), routes: \(routes)}]}
               clusters:
               - \(cluster)
                 load_assignment: {endpoints: [{lb_endpoints: [\(endpoint)]}]}
@@ -160,5 +161,36 @@ import Testing
         let imported = try imported(network: "{name: envoy.filters.network.rbac}")
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}\n"), "\(imported.yaml)")
         #expect(imported.remarks.map { $0.hasSuffix("refused envoy.filters.network.rbac") } == [true])
+    }
+
+    @Test("the host's fields replace the route's, unless Envoy is told otherwise", arguments: [false, true])
+    func orderOfFields(isInnerLast: Bool) throws {
+        func field(_ value: String) -> String {
+            "request_headers_to_add: [{header: {key: x-a, value: \(value)}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}]"
+        }
+        let yaml = try imported(
+            routes: "[{match: {prefix: /}, route: {cluster: a}, \(field("inner"))}]",
+            host: "domains: ['*'], \(field("outer"))",
+            config: "most_specific_header_mutations_wins: \(isInnerLast), internal_only_headers: [x-b]"
+        ).yaml
+        #expect(yaml.contains("set: {x-a: \(isInnerLast ? "inner" : "outer")}"), "\(yaml)")
+        #expect(yaml.contains("remove: x-b"), "\(yaml)")
+    }
+
+    @Test("fields with nothing to do change nothing in what is made, and others are named")
+    func unneededFields() throws {
+        let names = EnvoyTable.unneeded.subtracting(["server_header_transformation"]).sorted()
+        let plain = try imported(manager: names.map { "\($0): 7" }.joined(separator: "\n          "))
+        #expect(try plain.yaml == imported().yaml)
+        #expect(plain.remarks == [])
+        for name in ["merge_slashes", "strip_any_host_port", "forward_client_cert_details", "server_name"] {
+            #expect(try imported(manager: "\(name): true").remarks.map { $0.hasSuffix(name) } == [true])
+        }
+    }
+
+    @Test("what a host says to a filter is named")
+    func filtersOfHost() throws {
+        let imported = try imported(host: "domains: ['*'], typed_per_filter_config: {local_ratelimit: {a: b}}")
+        #expect(imported.remarks.map { $0.hasSuffix("missing local_ratelimit") } == [true])
     }
 }

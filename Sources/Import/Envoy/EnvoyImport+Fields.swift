@@ -8,6 +8,9 @@ extension EnvoyImport {
 
     /// Reads which header fields are added and removed.
     func fields(_ level: Document, _ isForwarded: Bool, _ settings: inout Settings) {
+        if isForwarded, let names = level["internal_only_headers"]?.elements.compactMap(\.text), !names.isEmpty {
+            settings.append(names.map { .text($0) }, to: ["request_headers", "remove"])
+        }
         for direction in isForwarded ? ["request", "response"] : ["response"] {
             for field in level["\(direction)_headers_to_add"]?.elements ?? [] {
                 guard let name = field["header", "key"]?.text, let value = field["header", "value"]?.text else {

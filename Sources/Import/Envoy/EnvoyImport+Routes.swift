@@ -34,6 +34,7 @@ extension EnvoyImport {
     }
 
     private func step(_ document: Document, _ host: Document, _ config: Document, _ listener: Site.Listener) -> Step {
+        for level in [config, host, document] { tellFilters(of: level) }
         let comments = account(document, "route") + (document["match"].map { account($0, "match") } ?? [])
         var route = WrittenRoute(target: Settings())
         if let answer = document["direct_response"] {
@@ -48,7 +49,11 @@ extension EnvoyImport {
         } else {
             route = .status(501)
         }
-        for level in [config, host, document] { fields(level, route.isForwarded, &route.settings) }
+        // What comes last counts, and that is the outermost level unless Envoy is told otherwise.
+        let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
+        for level in isInnerLast ? [config, host, document] : [document, host, config] {
+            fields(level, route.isForwarded, &route.settings)
+        }
         if isOpen([document, host], listener) { route.settings["basic_auth"] = "off" }
         if route.isForwarded {
             let ofAction = document["route", "cors"]
@@ -64,6 +69,22 @@ extension EnvoyImport {
             return .route(when, .unserved(comment))
         }
         return .route(when, route)
+    }
+
+    /// Names what a host or a route says to filters, but for CORS and for guards that it switches off.
+    private func tellFilters(of level: Document) {
+        for entry in level["typed_per_filter_config"]?.entries ?? [] {
+            let name = entry.key.split(separator: ".").last ?? ""
+            let isOff =
+                ["basic_auth", "ext_authz", "jwt_authn"].contains(name) && entry.document["disabled"]?.isTrue == true
+            guard name != "cors", !isOff else { continue }
+            remarks.add(
+                .missing,
+                entry.key,
+                at: place(entry.line),
+                "the listener's settings hold for these routes, too"
+            )
+        }
     }
 
     // MARK: Conditions

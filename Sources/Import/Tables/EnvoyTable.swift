@@ -31,7 +31,7 @@ enum EnvoyTable {
         ],
         "route_config": [
             "name", "virtual_hosts", "request_headers_to_add", "request_headers_to_remove", "response_headers_to_add",
-            "response_headers_to_remove",
+            "response_headers_to_remove", "most_specific_header_mutations_wins",
         ],
         "route": [
             "name", "match", "route", "redirect", "direct_response", "request_headers_to_add",
@@ -63,12 +63,12 @@ enum EnvoyTable {
     ]
 
     /// Fields for something that Apus does by itself or does not need.
-    private static let unneeded: Set<String> = [
+    static let unneeded: Set<String> = [
         "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "codec_type",
-        "preserve_external_request_id", "normalize_path", "merge_slashes", "server_name",
+        "preserve_external_request_id",
         "server_header_transformation", "http_protocol_options", "http2_protocol_options", "http3_protocol_options",
-        "skip_xff_append", "internal_address_config", "always_set_request_id_in_response", "strip_matching_host_port",
-        "strip_any_host_port", "path_with_escaped_slashes_action", "per_connection_buffer_limit_bytes",
+        "skip_xff_append", "internal_address_config", "always_set_request_id_in_response",
+        "per_connection_buffer_limit_bytes",
         "traffic_direction",
         "reuse_port", "enable_reuse_port", "bind_to_port", "socket_options", "dns_lookup_family", "dns_refresh_rate",
         "dns_failure_refresh_rate",
@@ -76,23 +76,33 @@ enum EnvoyTable {
         "typed_dns_resolver_config",
         "validate_clusters", "include_request_attempt_count", "include_attempt_count_in_response",
         "include_vh_rate_limits",
-        "decorator", "metadata", "cluster_not_found_response_code", "priority", "overload_manager", "alt_stat_name",
+        "decorator", "metadata", "priority", "overload_manager", "alt_stat_name",
         "drain_timeout", "delayed_close_timeout", "max_requests_per_connection", "protocol_selection",
         "ring_hash_lb_config",
         "least_request_lb_config", "maglev_lb_config", "wait_for_warm_on_init", "ignore_health_on_host_removal",
         "cleanup_interval",
         "respect_expected_rq_timeout", "continue_on_listener_filters_timeout", "listener_filters_timeout",
         "tcp_backlog_size",
-        "set_current_client_cert_details", "forward_client_cert_details", "stat_name",
+        "stat_name",
         "hidden_envoy_deprecated_tls_context",
         "layered_runtime", "runtime", "flags_path", "watchdog", "watchdogs", "default_regex_engine",
         "bootstrap_extensions",
-        "internal_only_headers", "most_specific_header_mutations_wins", "runtime_fraction", "add_user_agent",
+
         "proxy_100_continue",
     ]
 
     private static let spans = "write traces.to with the collector's URL"
     private static let duration = "an answer may go on for as long as it is not silent"
+
+    private static let port = "backends get the Host field with its port"
+    private static let paths =
+        "routes compare paths in one form, and backends get slashes and escapes as they were sent"
+    private static let certificate = "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
+
+    /// A switch that makes a difference unless it is off.
+    private static func on(_ difference: String) -> Rule {
+        .with(["false"], .unneeded("off is what Apus does"), else: .changed(difference))
+    }
 
     /// Fields that are not carried over.
     private static let missing: [String: Rule] = [
@@ -111,6 +121,16 @@ enum EnvoyTable {
         "match.runtime_fraction": .changed("all requests take it"),
         "redirect.regex_rewrite": .missing("write redirect.path for the route"),
         "match.connect_matcher": .unserved("Apus is no forward proxy"),
+        "route_config.internal_only_headers": .changed("backends get these fields of no client, internal or not"),
+        "action.cluster_not_found_response_code": .changed("a route to a cluster that is not there is answered 501"),
+        "http_connection_manager.strip_any_host_port": on(port),
+        "http_connection_manager.strip_matching_host_port": on(port),
+        "http_connection_manager.normalize_path": on(paths), "http_connection_manager.merge_slashes": on(paths),
+        "http_connection_manager.path_with_escaped_slashes_action": .changed(paths),
+        "http_connection_manager.add_user_agent": on("backends get the client's User-Agent, or none"),
+        "http_connection_manager.server_name": .missing("write response_headers.set with Server"),
+        "http_connection_manager.forward_client_cert_details": .changed(certificate),
+        "http_connection_manager.set_current_client_cert_details": .changed(certificate),
         "cluster.cluster_type": .missing("name the backends in the pool"),
         "cluster.lb_subset_config": .missing("write a pool for each subset"),
         "cluster.load_balancing_policy": .missing("write algorithm"),
