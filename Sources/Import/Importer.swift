@@ -60,6 +60,7 @@ package struct Importer {
         site.leaveOutMissingFiles(surroundings, remarks, of: Place(file: files[0].name, line: 1))
         site.resolvePorts()
         site.finish(remarks)
+        site.tellCommonDifferences()
         site.tellDefaults(of: product.name)
         site.comments.insert("Made by `apus import` of \(paths.joined(separator: ", ")).", at: 0)
         let commands = host?.join(&site, surroundings) ?? []

@@ -36,7 +36,12 @@ extension NginxImport {
         folder.isPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         folder.types = mediaTypes(in: scope).byEnding
         if scope.isOn("autoindex"), let list = scope.last("autoindex") {
-            remarks.add(.missing, list.text, at: list.place, "lists of what is in a folder are not shown: they get 404")
+            remarks.add(
+                .missing,
+                list.text,
+                at: list.place,
+                "lists of what is in a folder are not shown: it counts as missing"
+            )
         }
         tellHidden(directive, in: scope, location: location)
         tellRedirects(from: folder, in: scope, location: location)
@@ -90,7 +95,7 @@ extension NginxImport {
     private func tellHidden(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) {
         if let place = scope.location(for: (location?.beginning ?? "") + "/.env"), !place.showsFiles { return }
         let advice =
-            "names that begin with a dot, but .well-known, get 404; write hidden: true below files to show them"
+            "names that begin with a dot, but .well-known, get 404 or go to the backend; write hidden: true below files to show them"
         remarks.add(.changed, directive.text, at: directive.place, advice)
     }
 
@@ -256,7 +261,9 @@ extension NginxImport {
         }
         guard !pagesRules.isEmpty else { return }
         route.settings.append(pagesRules, to: ["response_rules"])
-        let advice = "all HTML pages of the location around it get its fields, not \(page) alone"
+        let advice =
+            "all HTML pages of the location around it get its fields, not \(page) alone; "
+            + "they keep their own fields of other names, and get each name once"
         remarks.add(.changed, place.directive.text, at: place.directive.place, advice)
     }
 }

@@ -154,13 +154,26 @@ final class NginxImport {
     private func tellDifferences(_ http: [NginxDirective]) {
         let routes = site.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
-        if routes.contains(where: \.isForwarded) {
-            all.append(
-                "X-Forwarded fields of clients go on from trusted_proxies alone, and fields with underscores go on"
-            )
+        if routes.contains(where: \.isForwarded) { all.append("fields with underscores go on") }
+        if routes.contains(where: { $0.target["respond.headers.content-type"] != nil }) {
+            all.append("the answer of a return has one Content-Type, whatever the path ends with")
+        }
+        if http.flatMap({ [$0] + $0.flat }).contains(where: { $0.name == "expires" && $0.argument.hasPrefix("-") }) {
+            all.append("a negative expires gives a date in 1970")
+        }
+        if http.flatMap({ [$0] + $0.flat }).contains(where: { $0.name == "expires" }),
+            routes.contains(where: { !$0.isForwarded && $0.target["files"] == nil && !$0.refuses })
+        {
+            all.append("expires gives redirects and texts Cache-Control, and no Expires")
         }
         if routes.contains(where: { $0.target["files"] != nil }) {
-            all.append("folders without an index page get 404")
+            all += [
+                "folders without an index page count as missing files, and get no 403",
+                "a path that ends in / gets its index page also where try_files has no $uri/",
+                "the redirect to a folder names no host",
+                "files have today's types, such as text/javascript",
+                "parts of files have Accept-Ranges", "other methods than GET and HEAD get 405 for missing files, too",
+            ]
             if !http.flatMap(\.flat).contains(where: { $0.name == "if_modified_since" }) {
                 all.append("copies of files that claim a later time than the file are current")
             }
@@ -171,6 +184,19 @@ final class NginxImport {
         let locations = http.flatMap(\.flat).filter { $0.name == "location" }.map { NginxLocation($0) }
         if let prefix = locations.first(where: { $0.isPrefix && !$0.text.hasSuffix("/") })?.text {
             all.append("path_prefix: \(prefix) does not match \(prefix)x")
+        }
+        let folders = locations.filter { $0.isPrefix && $0.text.count > 1 && $0.text.hasSuffix("/") }
+        if let prefix = folders.first(where: { !$0.isForwarded && !$0.servesFiles })?.text {
+            all.append("a route for \(prefix) may take \(prefix.dropLast()), too")
+        }
+        if routes.contains(where: { $0.target["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
+            all.append("a redirect to a path with a query names no host")
+        }
+        let pages = http.flatMap { [$0] + $0.flat }.filter { $0.name == "error_page" }.compactMap(\.arguments.last)
+        if let page = locations.first(where: {
+            $0.kind == .exact && pages.contains($0.text) && $0.servesFiles && !$0.isInternal
+        }) {
+            all.append("the error page \(page.text) has no route of its own")
         }
         if !all.isEmpty { site.comments.append("Other than with nginx: \(all.joined(separator: "; ")).") }
     }
