@@ -97,4 +97,12 @@ import Testing
         let yaml = try server("location / { proxy_set_header Cookie $http_cookie; proxy_pass http://10.0.0.1; }").yaml
         #expect(!yaml.contains("request_headers"), "\(yaml)")
     }
+
+    @Test("an inner location has its redirect to the folder, with the time of expires")
+    func innerFolder() throws {
+        let yaml = try server("location /a/ { location /a/b/ { expires 1h; proxy_pass http://10.0.0.1; } }").yaml
+        let route =
+            "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/}"
+        #expect(yaml.contains(route), "\(yaml)")
+    }
 }

@@ -21,7 +21,7 @@ extension NginxImport {
             route.origin = guardian.origin
             steps.append(.route(.constant(true), route))
         }
-        return steps + (scope.limit.map(methods) ?? [])
+        return steps + (scope.limit.map { methods($0, in: scope) } ?? [])
     }
 
     private func rules(in scope: NginxScope) -> [NginxDirective] {
@@ -60,11 +60,13 @@ extension NginxImport {
     }
 
     /// `limit_except GET { deny all; }`: other methods than these are for some clients only.
-    private func methods(_ limit: NginxDirective) -> [Step] {
+    private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [Step] {
         let others = Expression.not(limit.methods)
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
         return access(in: NginxScope(levels: [rules])).map { step in
-            if case .route(let when, let route) = step { .route(.all([others, when]), route) } else { step }
+            guard case .route(let when, var route) = step else { return step }
+            route.settings = responseHeaders(in: scope, status: 403)
+            return .route(.all([others, when]), route)
         }
     }
 

@@ -50,7 +50,7 @@ extension NginxImport {
             scope.define(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.text, in: "${path}")
         }
         let comments = account(block)
-        var steps: [Step] = []
+        var steps = slashes(NginxLocation.ordered(block), in: scope)
         for inner in NginxLocation.ordered(block) {
             steps.append(.group(inner.condition, self.steps(of: inner, in: scope)))
         }
