@@ -105,4 +105,22 @@ import Testing
             "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/}"
         #expect(yaml.contains(route), "\(yaml)")
     }
+
+    @Test(
+        "a new path belongs to the location that nginx would find for it",
+        arguments: [
+            ("location /new/secret { deny all; }", "", "{prefix: /new/secret}"),
+            ("", "location = /new/secret { deny all; }", "/new/secret"),
+            ("location ~ secret$ { deny all; }", "", "{regex: \".*secret\"}"),
+        ]
+    )
+    func rewrittenPath(beside: String, inside: String, refused: String) throws {
+        let yaml = try server(
+            "location /old/ { rewrite ^/old/(.*)$ /new/$1 last; } \(beside) "
+                + "location /new/ { \(inside) proxy_pass http://10.0.0.1; }"
+        ).yaml
+        let route = "- match: {path_prefix: /old, maps: {new-path: \(refused)}}\n        respond: {status: 403}"
+        #expect(yaml.contains(route), "\(yaml)")
+        #expect(yaml.contains(#""/new/${1}""#), "\(yaml)")
+    }
 }

@@ -38,7 +38,7 @@ extension NginxImport {
             return [.route(rewrite.condition, route)]
         }
         guard let target = NginxText(scope: inner).template(rewrite.target),
-            let steps = followed(directive, rewrite, in: scope, location: location)
+            let steps = followed(directive, rewrite, target, in: scope, location: location)
         else { return [.route(rewrite.condition, unserved("write a route with rewrite.path"))] }
         let changed = steps.map { step in
             rewriting(step, rewrite, target) { unserved("nginx answers 500 here: write root in place of alias") }
@@ -50,6 +50,7 @@ extension NginxImport {
     private func followed(
         _ directive: NginxDirective,
         _ rewrite: PathChange,
+        _ target: String,
         in scope: NginxScope,
         location: NginxLocation?
     ) -> [Step]? {
@@ -67,30 +68,74 @@ extension NginxImport {
         }
         // The locations are looked at anew, with the new path: they are those of the server, right below http.
         guard scope.levels.count > 1 else { return nil }
-        let beginning = rewrite.target.prefix { $0 != "$" && $0 != "?" }
-        let next = NginxLocation.ordered(scope.levels[1]).first { other in
-            switch other.kind {
-            case .exact: other.text == rewrite.target
-            case .expression: rewrite.target.contains("$") ? false : other.matches(String(beginning))
-            default: other.isPrefix && beginning.hasPrefix(other.text)
-            }
-        }
-        guard let next else {
-            let server = scope.server
-            return content(of: server.levels.last ?? [], in: server, location: nil)
-        }
         let outer = NginxScope(levels: Array(scope.levels.prefix(2)), made: scope.made)
+        let search = Search(directive: directive, rewrite: rewrite, target: target, origin: location)
+        guard let found = locations(for: search, in: outer) else { return nil }
+        if found.isOver { return found.steps }
+        return found.steps + content(of: scope.levels[1], in: scope.server, location: nil)
+    }
+
+    /// A new path for which a location is looked for.
+    private struct Search {
+        var directive: NginxDirective
+        var rewrite: PathChange
+        /// The new path with Apus's variables.
+        var target: String
+        /// The location that has the `rewrite`.
+        var origin: NginxLocation?
+
+        /// What all new paths begin with.
+        var beginning: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
+        /// Whether the new path has something of the request.
+        var varies: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
+    }
+
+    /// The steps of the locations in a block that new paths may belong to, and whether no request gets past them; nil where the
+    /// location for all of them cannot be followed.
+    private func locations(for search: Search, in scope: NginxScope) -> (steps: [Step], isOver: Bool)? {
+        var steps: [Step] = []
+        let beginning = search.beginning
+        for next in NginxLocation.ordered(scope.levels.last ?? []) {
+            let isForAll = (next.isPrefix || !search.varies) && next.takes(String(beginning))
+            let mayTake = next.kind == .expression ? beginning.mayMatch(next.text) : next.text.hasPrefix(beginning)
+            guard isForAll || search.varies && mayTake else { continue }
+            let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
+            if isForAll { return own.map { (steps + $0, true) } }
+            func unserved() -> [Step] {
+                let advice = "some new paths belong to \(next.directive.text): write a route with rewrite.path for them"
+                let comment = remarks.add(.unserved, search.directive.text, at: search.directive.place, advice)
+                return [.route(.constant(true), .unserved(comment))]
+            }
+            steps.append(.group(condition(of: next, for: search), own ?? unserved()))
+        }
+        return (steps, false)
+    }
+
+    /// The requests whose new path belongs to a location: one map makes that path, and another one compares it.
+    private func condition(of location: NginxLocation, for search: Search) -> Expression {
+        guard case .condition(let condition) = location.condition else { return location.condition }
+        let target = String(search.target.prefix { $0 != "?" })
+        let path = made.name(of: "${path}", matching: "^(?:\(search.rewrite.expression))$", target, as: "new-path")
+        return .condition(.map(path), condition.patterns)
+    }
+
+    /// What a location does with requests that have a new path; nil where that cannot be followed.
+    private func steps(of next: NginxLocation, for search: Search, in scope: NginxScope) -> [Step]? {
+        guard let inner = locations(for: search, in: scope) else { return nil }
+        if inner.isOver { return inner.steps }
         let serving = next.directive.block ?? []
         // In the location that it comes from, the request does not match the expression again.
-        if next.directive != location?.directive {
+        if next.directive != search.origin?.directive {
             // What would be rewritten again is no part of the path that was asked.
-            if serving.contains(where: { $0.name == "rewrite" && $0.mayMatch(beginning) }) { return nil }
+            if serving.contains(where: { $0.name == "rewrite" && search.beginning.mayMatch($0.argument) }) {
+                return nil
+            }
             if serving.contains(where: { $0.name == "return" }) {
-                var inner = outer.entering(serving)
-                return rewriting(serving, in: &inner, location: next).steps
+                var scope = scope
+                return inner.steps + rewriting(serving, in: &scope, location: next).steps
             }
         }
-        return content(of: serving, in: outer.entering(serving), location: next)
+        return inner.steps + content(of: serving, in: scope, location: next)
     }
 
     /// The step with the new path; `unserved`: Gives what stands in the place of files that cannot be found by it.
@@ -130,10 +175,11 @@ extension NginxImport {
     }
 }
 
-extension NginxDirective {
-    /// Whether the expression of a `rewrite` may match a path that begins so.
-    fileprivate func mayMatch(_ beginning: Substring) -> Bool {
-        guard let start = argument.prefixMatch(of: #/\^([A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1 else { return true }
-        return argument.contains("|") || start.hasPrefix(beginning) || beginning.hasPrefix(start)
+extension Substring {
+    /// Whether an expression may match a path that begins so.
+    fileprivate func mayMatch(_ expression: String) -> Bool {
+        guard let start = expression.prefixMatch(of: #/\^([A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1.lowercased()
+        else { return true }
+        return expression.contains("|") || start.hasPrefix(lowercased()) || lowercased().hasPrefix(start)
     }
 }
