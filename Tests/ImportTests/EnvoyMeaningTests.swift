@@ -193,4 +193,12 @@ import Testing
         let imported = try imported(host: "domains: ['*'], typed_per_filter_config: {local_ratelimit: {a: b}}")
         #expect(imported.remarks.map { $0.hasSuffix("missing local_ratelimit") } == [true])
     }
+
+    @Test("an expression without ^ replaces a part in the middle of a path")
+    func rewriteInside() throws {
+        let rewrite = #"{pattern: {regex: "/v([0-9])/"}, substitution: '/\1/'}"#
+        let imported = try imported(routes: "[{match: {prefix: /}, route: {cluster: a, regex_rewrite: \(rewrite)}}]")
+        #expect(imported.yaml.contains(#""^(.*?)(?:/v([0-9])/)(.*)$": "${1}/${2}/${3}""#), "\(imported.yaml)")
+        #expect(imported.remarks.map { $0.hasSuffix("changed regex_rewrite") } == [true])
+    }
 }

@@ -179,18 +179,7 @@ extension EnvoyImport {
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
             let target = rewrite["substitution"]?.text
         {
-            // All that the expression matches is replaced, and the rest stays.
-            let text = target.replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
-            let rest = "${\(ExpressionGroups.count(in: expression) + 1)}"
-            let whole = expression.hasPrefix("^") ? expression : "^" + expression
-            let name = made.name(
-                of: "${path}",
-                matching: whole + "(.*)$",
-                text + rest,
-                else: "${path}",
-                as: "rewritten"
-            )
-            route.settings["rewrite.path"] = "${map:\(name)}"
+            route.settings["rewrite.path"] = "${map:\(map(replacing: expression, with: target, line: rewrite.line))}"
         }
         if let name = (action["host_rewrite_literal"] ?? action["host_rewrite"])?.text {
             route.settings["rewrite.host"] = .text(name)
@@ -213,6 +202,21 @@ extension EnvoyImport {
         }
         readHashKey(action, route)
         return route
+    }
+
+    /// The name of a map that has the path in which what an expression matches is replaced, and the rest stays.
+    private func map(replacing expression: String, with target: String, line: Int) -> String {
+        let isAtStart = expression.hasPrefix("^")
+        if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
+            remarks.add(.changed, "regex_rewrite", at: place(line), "only the first match in a path is replaced")
+        }
+        // What stands before the match is the first group.
+        let shift = isAtStart ? 0 : 1
+        let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
+        let rest = "${\(ExpressionGroups.count(in: expression) + shift + 1)}"
+        let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
+        let value = (isAtStart ? "" : "${1}") + text + rest
+        return made.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
     }
 
     private func readHashKey(_ action: Document, _ route: WrittenRoute) {
