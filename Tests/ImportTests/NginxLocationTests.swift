@@ -123,4 +123,10 @@ import Testing
         #expect(yaml.contains(route), "\(yaml)")
         #expect(yaml.contains(#""/new/${1}""#), "\(yaml)")
     }
+
+    @Test("a setting that Apus refuses is named, also on a route that no directive stands for")
+    func refusedSetting() throws {
+        let imported = try server("add_header \"a b\" c always;")
+        #expect(imported.remarks.map { $0.contains("missing listeners.http.routes[0].response_headers") } == [true])
+    }
 }

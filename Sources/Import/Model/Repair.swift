@@ -79,16 +79,15 @@ struct Repair {
         }
         let key = String(rest[rest.index(after: end)...].drop { $0 == "." })
         var route = listener.routes[index]
-        let origin = route.origin
-        let comment = origin.map {
-            remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)")
-        }
+        let comment =
+            route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
+            ?? self.comment(error)
         if key.hasPrefix("match") || key.isEmpty {
             // A route that refuses requests goes on doing so without the condition. Any other one is left out: where its requests
             // should go instead is for people to say.
             guard route.refuses, !route.match.isEmpty, listener.kind == .http else {
                 listener.routes.remove(at: index)
-                listener.comments += [comment].compactMap { $0 }
+                listener.comments.append(comment)
                 return
             }
             route.match.remove(key)
@@ -103,7 +102,7 @@ struct Repair {
             if Self.guards.contains(where: key.hasPrefix) { route.target = WrittenRoute.status(403).target }
             take(key, outOf: &route.settings)
         }
-        route.comments += [comment].compactMap { $0 }
+        route.comments.append(comment)
         listener.routes[index] = route
     }
 
