@@ -201,4 +201,10 @@ import Testing
         #expect(imported.yaml.contains(#""^(.*?)(?:/v([0-9])/)(.*)$": "${1}/${2}/${3}""#), "\(imported.yaml)")
         #expect(imported.remarks.map { $0.hasSuffix("changed regex_rewrite") } == [true])
     }
+
+    @Test("a prefix that is replaced letter by letter takes all paths that begin so")
+    func replacedPrefix() throws {
+        let yaml = try imported(routes: "[{match: {prefix: /a}, route: {cluster: a, prefix_rewrite: /}}]").yaml
+        #expect(yaml.contains("- match: {path_regex: \"/a(.*)\"}"), "\(yaml)")
+    }
 }

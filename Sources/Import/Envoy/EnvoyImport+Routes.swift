@@ -62,7 +62,8 @@ extension EnvoyImport {
         }
         route.comments = comments + route.comments
         route.origin = WrittenRoute.Origin(directive: "route", place: place(document.line))
-        let when = condition(document["match"])
+        // Where the rest of a path is a group, a prefix may end within a segment, as in Envoy.
+        let when = condition(document["match"], endsAnywhere: route.meaning.groups != nil)
         if when.hasUnknown, !route.refuses {
             let advice = "its match has no counterpart: write a route"
             let comment = remarks.add(.unserved, "match", at: place(document.line), advice)
@@ -89,7 +90,7 @@ extension EnvoyImport {
 
     // MARK: Conditions
 
-    private func condition(_ match: Document?) -> Expression {
+    private func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [Expression] = []
@@ -97,7 +98,8 @@ extension EnvoyImport {
             guard let text, !(kind == .prefix && text == "/") else { return }
             parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
-        path(.prefix, match["prefix"]?.text)
+        let prefix = match["prefix"]?.text
+        if endsAnywhere { path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" }) } else { path(.prefix, prefix) }
         path(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
         path(.exact, match["path"]?.text)
         path(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
