@@ -93,4 +93,18 @@ import Testing
         )
         #expect(imported.remarks.map { $0.hasPrefix("4 changed http-request replace-path") } == [true])
     }
+
+    @Test(
+        "no later route gets the requests of a condition that Apus refuses",
+        arguments: [("use_backend other", 501), ("http-request deny", 403)]
+    )
+    func refusedCondition(rule: String, status: Int) throws {
+        let yaml = try site("\(rule) if { src a.example b.example } { path /b }").yaml
+        #expect(
+            yaml.contains("- match: {path: /b}\n        respond: {status: \(status)}\n      - pool: app"),
+            "\(yaml)"
+        )
+        let all = try site("\(rule) if { src a.example b.example }").yaml
+        #expect(all.contains("routes:\n      - respond: {status: \(status)}\npools"), "\(all)")
+    }
 }

@@ -129,4 +129,13 @@ import Testing
         let imported = try server("add_header \"a b\" c always;")
         #expect(imported.remarks.map { $0.contains("missing listeners.http.routes[0].response_headers") } == [true])
     }
+
+    @Test("a server keeps its other names where one is no host")
+    func wrongName() throws {
+        let yaml = try nginx(
+            "server { listen 80; return 204; } server { listen 80; server_name a.example, b.example; return 410; }"
+        ).yaml
+        let routes = "- match: {host: b.example}\n        respond: {status: 410}\n      - respond: {status: 204}"
+        #expect(yaml.contains(routes), "\(yaml)")
+    }
 }

@@ -78,6 +78,7 @@ struct Repair {
             return
         }
         let key = String(rest[rest.index(after: end)...].drop { $0 == "." })
+        if key.hasPrefix("match"), listener.kind == .http { return take(error, key, ofRoute: index, &listener.routes) }
         var route = listener.routes[index]
         let comment =
             route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
@@ -104,6 +105,30 @@ struct Repair {
         }
         route.comments.append(comment)
         listener.routes[index] = route
+    }
+
+    /// Takes a condition out of a route for requests, whose requests no later route may get.
+    private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [WrittenRoute]) {
+        var route = routes[index]
+        let origin = route.origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
+        func tell(_ kind: Remark.Kind) -> String {
+            remarks.add(kind, origin.directive, at: origin.place, "\(key): \(error.message)")
+        }
+        let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
+            // No client asks for a host that is no name, so the route stays for the others.
+            route.match.hosts.remove(at: host)
+            route.comments.append(tell(.missing))
+        } else if key.hasPrefix("match.host"), !route.refuses || route.target["respond.status"] == "404" {
+            _ = tell(.missing)
+            routes.remove(at: index)
+            return
+        } else {
+            route.match.remove(key)
+            route.comments.append(tell(route.refuses && route.target["respond.status"] != "501" ? .refused : .unserved))
+            if !route.refuses { (route.target, route.settings) = (WrittenRoute.status(501).target, Settings()) }
+        }
+        routes[index] = route
     }
 
     /// Keys that keep clients out.
