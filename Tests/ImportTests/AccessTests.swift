@@ -50,12 +50,12 @@ import Testing
         )
         let routes = own.configuration.listeners[0].routes
         func asks(_ path: String) -> Bool? {
-            let route = routes.first { $0.match.path == .prefix(path) }
+            let route = routes.first { [.prefix(path), .regex(path + ".*")].contains($0.match.path) }
             guard case .password(let passwords)? = route?.authentication else { return route.map { _ in false } }
             return passwords.file == "/etc/nginx/users" && passwords.realm == "The team"
         }
         #expect(["/files", "/open", "/old"].map(asks) == [true, false, false], "\(own.yaml)")
-        #expect(routes.last?.authentication == routes.first { $0.match.path == .prefix("/files") }?.authentication)
+        #expect(routes.last?.authentication == routes.first { $0.match.path == .regex("/files.*") }?.authentication)
         let listed = try haproxy(
             """
             userlist team

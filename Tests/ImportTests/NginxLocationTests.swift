@@ -138,4 +138,13 @@ import Testing
         let routes = "- match: {host: b.example}\n        respond: {status: 410}\n      - respond: {status: 204}"
         #expect(yaml.contains(routes), "\(yaml)")
     }
+
+    @Test("a password holds for all paths that begin as its location does")
+    func guardedPrefix() throws {
+        let yaml = try server(
+            "location /admin { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; } "
+                + "location / { proxy_pass http://10.0.0.1; }"
+        ).yaml
+        #expect(yaml.contains("- match: {path_regex: \"/admin.*\"}\n        basic_auth: "), "\(yaml)")
+    }
 }

@@ -102,7 +102,12 @@ struct Assembly {
 
     /// The route, repeated for each match that the condition needs; nil when the condition cannot be written.
     private func written(_ route: WrittenRoute, when: Expression, writesOpposites: Bool = false) -> [WrittenRoute]? {
-        let matcher = Matcher(refuses: route.refuses, writesOpposites: writesOpposites)
+        // What asks for a password keeps all paths that begin so, or a later route would serve them without one.
+        let isGuarded = Repair.guards.contains { route.settings[$0].map { $0 != "off" } ?? false }
+        let matcher = Matcher(
+            refuses: route.refuses || isGuarded && !when.resolved(facts).hasUnknown,
+            writesOpposites: writesOpposites
+        )
         guard let matches = matcher.matches(when.resolved(facts)) else { return nil }
         return matches.enumerated().map { index, match in
             var one = route

@@ -132,7 +132,7 @@ struct Repair {
     }
 
     /// Keys that keep clients out.
-    private static let guards = ["basic_auth", "forward_auth", "jwt"]
+    static let guards = ["basic_auth", "forward_auth", "jwt"]
 
     private static func rest(of path: String, below start: String) -> String? {
         guard path.hasPrefix(start) else { return nil }
