@@ -207,4 +207,12 @@ import Testing
         let yaml = try imported(routes: "[{match: {prefix: /a}, route: {cluster: a, prefix_rewrite: /}}]").yaml
         #expect(yaml.contains("- match: {path_regex: \"/a(.*)\"}"), "\(yaml)")
     }
+
+    @Test("a direct response is plain text")
+    func directResponse() throws {
+        let yaml = try imported(
+            routes: "[{match: {prefix: /}, direct_response: {status: 200, body: {inline_string: a}}}]"
+        ).yaml
+        #expect(yaml.contains("respond: {status: 200, body: a, headers: {content-type: text/plain}}"), "\(yaml)")
+    }
 }

@@ -41,6 +41,7 @@ extension EnvoyImport {
             route = .status(answer["status"]?.text.flatMap(Int.init) ?? 200)
             route.target["respond.body"] = (answer["body", "inline_string"] ?? answer["body", "inline_bytes"])?.text.map
             { .text($0) }
+            if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
         } else if let redirect = document["redirect"] {
             route.target["redirect"] = Self.redirect(redirect)
             route.comments = account(redirect, "redirect")
@@ -53,6 +54,11 @@ extension EnvoyImport {
         let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
         for level in isInnerLast ? [config, host, document] : [document, host, config] {
             fields(level, route.isForwarded, &route.settings)
+        }
+        // An answer has one type, and that of its fields goes before Envoy's default.
+        let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
+        if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
+            route.target["respond.headers"] = nil
         }
         if isOpen([document, host], listener) { route.settings["basic_auth"] = "off" }
         if route.isForwarded {
