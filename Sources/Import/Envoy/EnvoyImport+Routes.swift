@@ -34,12 +34,14 @@ extension EnvoyImport {
     }
 
     private func step(_ document: Document, _ host: Document, _ config: Document, _ listener: Site.Listener) -> Step {
+        for level in [config, host, document] { tellFilters(of: level) }
         let comments = account(document, "route") + (document["match"].map { account($0, "match") } ?? [])
         var route = WrittenRoute(target: Settings())
         if let answer = document["direct_response"] {
             route = .status(answer["status"]?.text.flatMap(Int.init) ?? 200)
             route.target["respond.body"] = (answer["body", "inline_string"] ?? answer["body", "inline_bytes"])?.text.map
             { .text($0) }
+            if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
         } else if let redirect = document["redirect"] {
             route.target["redirect"] = Self.redirect(redirect)
             route.comments = account(redirect, "redirect")
@@ -48,7 +50,16 @@ extension EnvoyImport {
         } else {
             route = .status(501)
         }
-        for level in [config, host, document] { fields(level, route.isForwarded, &route.settings) }
+        // What comes last counts, and that is the outermost level unless Envoy is told otherwise.
+        let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
+        for level in isInnerLast ? [config, host, document] : [document, host, config] {
+            fields(level, route.isForwarded, &route.settings)
+        }
+        // An answer has one type, and that of its fields goes before Envoy's default.
+        let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
+        if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
+            route.target["respond.headers"] = nil
+        }
         if isOpen([document, host], listener) { route.settings["basic_auth"] = "off" }
         if route.isForwarded {
             let ofAction = document["route", "cors"]
@@ -57,7 +68,8 @@ extension EnvoyImport {
         }
         route.comments = comments + route.comments
         route.origin = WrittenRoute.Origin(directive: "route", place: place(document.line))
-        let when = condition(document["match"])
+        // Where the rest of a path is a group, a prefix may end within a segment, as in Envoy.
+        let when = condition(document["match"], endsAnywhere: route.meaning.groups != nil)
         if when.hasUnknown, !route.refuses {
             let advice = "its match has no counterpart: write a route"
             let comment = remarks.add(.unserved, "match", at: place(document.line), advice)
@@ -66,9 +78,25 @@ extension EnvoyImport {
         return .route(when, route)
     }
 
+    /// Names what a host or a route says to filters, but for CORS and for guards that it switches off.
+    private func tellFilters(of level: Document) {
+        for entry in level["typed_per_filter_config"]?.entries ?? [] {
+            let name = entry.key.split(separator: ".").last ?? ""
+            let isOff =
+                ["basic_auth", "ext_authz", "jwt_authn"].contains(name) && entry.document["disabled"]?.isTrue == true
+            guard name != "cors", !isOff else { continue }
+            remarks.add(
+                .missing,
+                entry.key,
+                at: place(entry.line),
+                "the listener's settings hold for these routes, too"
+            )
+        }
+    }
+
     // MARK: Conditions
 
-    private func condition(_ match: Document?) -> Expression {
+    private func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [Expression] = []
@@ -76,7 +104,8 @@ extension EnvoyImport {
             guard let text, !(kind == .prefix && text == "/") else { return }
             parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
-        path(.prefix, match["prefix"]?.text)
+        let prefix = match["prefix"]?.text
+        if endsAnywhere { path(.whole, prefix.map { Pattern.escaped($0) + "(.*)" }) } else { path(.prefix, prefix) }
         path(.prefix, match["path_separated_prefix"]?.text.map { $0 + "/" })
         path(.exact, match["path"]?.text)
         path(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
@@ -158,18 +187,7 @@ extension EnvoyImport {
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
             let target = rewrite["substitution"]?.text
         {
-            // All that the expression matches is replaced, and the rest stays.
-            let text = target.replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
-            let rest = "${\(ExpressionGroups.count(in: expression) + 1)}"
-            let whole = expression.hasPrefix("^") ? expression : "^" + expression
-            let name = made.name(
-                of: "${path}",
-                matching: whole + "(.*)$",
-                text + rest,
-                else: "${path}",
-                as: "rewritten"
-            )
-            route.settings["rewrite.path"] = "${map:\(name)}"
+            route.settings["rewrite.path"] = "${map:\(map(replacing: expression, with: target, line: rewrite.line))}"
         }
         if let name = (action["host_rewrite_literal"] ?? action["host_rewrite"])?.text {
             route.settings["rewrite.host"] = .text(name)
@@ -192,6 +210,21 @@ extension EnvoyImport {
         }
         readHashKey(action, route)
         return route
+    }
+
+    /// The name of a map that has the path in which what an expression matches is replaced, and the rest stays.
+    private func map(replacing expression: String, with target: String, line: Int) -> String {
+        let isAtStart = expression.hasPrefix("^")
+        if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
+            remarks.add(.changed, "regex_rewrite", at: place(line), "only the first match in a path is replaced")
+        }
+        // What stands before the match is the first group.
+        let shift = isAtStart ? 0 : 1
+        let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
+        let rest = "${\(ExpressionGroups.count(in: expression) + shift + 1)}"
+        let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
+        let value = (isAtStart ? "" : "${1}") + text + rest
+        return made.name(of: "${path}", matching: start + "(.*)$", value, else: "${path}", as: "rewritten")
     }
 
     private func readHashKey(_ action: Document, _ route: WrittenRoute) {

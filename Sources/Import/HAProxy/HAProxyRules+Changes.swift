@@ -203,7 +203,11 @@ extension HAProxyRules {
         if change.prefix == nil, target == "${path}" { return [] }
         let meaning = PathMeaning(groups: change.expression, prefix: change.replaced)
         return [
-            Change(when: Expression.all([when, change.condition]).resolvedAlone, meaning: meaning, setsPath: true) {
+            Change(
+                when: Expression.all([when, change.condition]).resolvedAlone,
+                meaning: meaning,
+                newPath: change.kind
+            ) {
                 settings in
                 if let prefix = change.prefix {
                     settings["rewrite.path_prefix"] = .text(prefix)
@@ -222,11 +226,33 @@ extension HAProxyRules {
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         if text == "${path}", isKept { return [] }
         return [
-            Change(when: when.resolvedAlone, setsPath: true) { settings in
+            Change(when: when.resolvedAlone, newPath: parts[0].contains("${") ? .other : .fixed(parts[0])) { settings in
                 settings["rewrite.path"] = .text(parts[0])
                 if parts.count == 2 || !isKept { settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             }
         ]
+    }
+}
+
+extension Settings {
+    /// Lets what a backend's rules set or remove count, since they see a request after those of the frontend.
+    mutating func keepRequestChanges(of backend: Settings) {
+        if let host = backend["rewrite.host"] { self["rewrite.host"] = host }
+        let set = backend["request_headers.set"]?.settings.entries ?? []
+        let removed = backend["request_headers.remove"]?.elements ?? []
+        let names = Set((set.map(\.key) + removed.compactMap(\.text)).map { $0.lowercased() })
+        guard !names.isEmpty else { return }
+        for kind in ["set", "add"] {
+            let all = self[["request_headers", kind]]?.settings.entries ?? []
+            let own = backend[["request_headers", kind]]?.settings.entries ?? []
+            let kept =
+                all.filter { !names.contains($0.key.lowercased()) } + own.filter { names.contains($0.key.lowercased()) }
+            self[["request_headers", kind]] = kept.isEmpty ? nil : .mapping(Settings(entries: kept))
+        }
+        let others = (self["request_headers.remove"]?.elements ?? []).filter {
+            !names.contains($0.text?.lowercased() ?? "")
+        }
+        self["request_headers.remove"] = (others + removed).isEmpty ? nil : .list(others + removed)
     }
 }
 

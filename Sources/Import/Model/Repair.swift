@@ -78,17 +78,17 @@ struct Repair {
             return
         }
         let key = String(rest[rest.index(after: end)...].drop { $0 == "." })
+        if key.hasPrefix("match"), listener.kind == .http { return take(error, key, ofRoute: index, &listener.routes) }
         var route = listener.routes[index]
-        let origin = route.origin
-        let comment = origin.map {
-            remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)")
-        }
+        let comment =
+            route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
+            ?? self.comment(error)
         if key.hasPrefix("match") || key.isEmpty {
             // A route that refuses requests goes on doing so without the condition. Any other one is left out: where its requests
             // should go instead is for people to say.
             guard route.refuses, !route.match.isEmpty, listener.kind == .http else {
                 listener.routes.remove(at: index)
-                listener.comments += [comment].compactMap { $0 }
+                listener.comments.append(comment)
                 return
             }
             route.match.remove(key)
@@ -103,12 +103,36 @@ struct Repair {
             if Self.guards.contains(where: key.hasPrefix) { route.target = WrittenRoute.status(403).target }
             take(key, outOf: &route.settings)
         }
-        route.comments += [comment].compactMap { $0 }
+        route.comments.append(comment)
         listener.routes[index] = route
     }
 
+    /// Takes a condition out of a route for requests, whose requests no later route may get.
+    private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [WrittenRoute]) {
+        var route = routes[index]
+        let origin = route.origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
+        func tell(_ kind: Remark.Kind) -> String {
+            remarks.add(kind, origin.directive, at: origin.place, "\(key): \(error.message)")
+        }
+        let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
+            // No client asks for a host that is no name, so the route stays for the others.
+            route.match.hosts.remove(at: host)
+            route.comments.append(tell(.missing))
+        } else if key.hasPrefix("match.host"), !route.refuses || route.target["respond.status"] == "404" {
+            _ = tell(.missing)
+            routes.remove(at: index)
+            return
+        } else {
+            route.match.remove(key)
+            route.comments.append(tell(route.refuses && route.target["respond.status"] != "501" ? .refused : .unserved))
+            if !route.refuses { (route.target, route.settings) = (WrittenRoute.status(501).target, Settings()) }
+        }
+        routes[index] = route
+    }
+
     /// Keys that keep clients out.
-    private static let guards = ["basic_auth", "forward_auth", "jwt"]
+    static let guards = ["basic_auth", "forward_auth", "jwt"]
 
     private static func rest(of path: String, below start: String) -> String? {
         guard path.hasPrefix(start) else { return nil }

@@ -6,7 +6,13 @@ import Base
 extension NginxImport {
     /// The steps that refuse clients without access, and lead all others to what serves them.
     func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
-        asking(open(block, in: scope, location: location), in: scope)
+        let steps = asking(open(block, in: scope, location: location), in: scope)
+        // Other methods may need a password, or have a backend of their own.
+        guard let limit = scope.limit, let own = limit.block,
+            Self.serves(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
+        else { return steps }
+        let others = content(of: Self.serves(own) ? own : block, in: scope.entering(own), location: location)
+        return [.group(limit.methods, steps), .group(.constant(true), others)]
     }
 
     /// The same steps without authentication.
@@ -14,7 +20,15 @@ extension NginxImport {
         let steps = access(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.refuses { return steps }
         let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
-        if let directive = handlers.last(where: { $0.name.hasSuffix("_pass") }) ?? handlers.last {
+        let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
+        // Beside a backend, `try_files` lets only requests for files that exist go there.
+        let isTried = scope.tried != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
+        if isTried, let tried = scope.tried, turns >= Self.turnMax || next(after: tried, in: scope) == nil {
+            let advice = "only requests for files that exist went to the backend: write a route with pool to send all"
+            let comment = remarks.add(.unserved, tried.text, at: tried.place, advice)
+            return steps + [.route(.constant(true), .unserved(comment))]
+        }
+        if let directive = handler, !isTried {
             switch directive.name {
             case "proxy_pass", "grpc_pass": return steps + proxied(directive, in: scope, location: location)
             case "stub_status", "api", "status":
@@ -24,7 +38,7 @@ extension NginxImport {
             default: return steps + [unserved(directive)]
             }
         }
-        if let tried = scope.last("try_files"), turns < Self.turnMax, let next = next(after: tried, in: scope) {
+        if let tried = scope.tried, turns < Self.turnMax, let next = next(after: tried, in: scope) {
             turns += 1
             defer { turns -= 1 }
             let serving = next.directive.block ?? []
@@ -39,7 +53,7 @@ extension NginxImport {
             let all = Self.commented(rewriting.steps + rest, comments)
             // Many write a place where there never is a file, so that all goes on.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if let files = files(in: scope, location: location, next: all) { return steps + files }
+            if !isTried, let files = files(in: scope, location: location, next: all) { return steps + files }
             remarks.add(
                 .changed,
                 tried.text,

@@ -15,12 +15,18 @@ extension NginxImport {
             else { return nil }
             route = other
             compareFields(of: other, in: scope)
+            if let tried = scope.tried, proof(in: scope) == nil,
+                ["basic_auth", "forward_auth", "jwt"].contains(where: { other.settings[$0] != nil })
+            {
+                let advice = "clients have to prove who they are for files, too; write a route for files alone"
+                remarks.add(.changed, tried.text, at: tried.place, advice)
+            }
         } else {
             route.settings = fileSettings(in: scope)
         }
         var steps = codeSteps(&folder, in: scope, location: location)
         var rest = next == nil ? WrittenRoute.status(404) : route
-        if let tried = scope.last("try_files") {
+        if let tried = scope.tried {
             if let end = places(of: tried, in: &folder, scope, hasNext: next != nil) { rest.target = end.target }
             route.comments += folder.comments
         } else if next == nil {
@@ -30,7 +36,12 @@ extension NginxImport {
         folder.isPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         folder.types = mediaTypes(in: scope).byEnding
         if scope.isOn("autoindex"), let list = scope.last("autoindex") {
-            remarks.add(.missing, list.text, at: list.place, "lists of what is in a folder are not shown: they get 404")
+            remarks.add(
+                .missing,
+                list.text,
+                at: list.place,
+                "lists of what is in a folder are not shown: it counts as missing"
+            )
         }
         tellHidden(directive, in: scope, location: location)
         tellRedirects(from: folder, in: scope, location: location)
@@ -67,7 +78,7 @@ extension NginxImport {
     private func compareFields(of route: WrittenRoute, in scope: NginxScope) {
         let own = responseHeaders(in: scope)
         let keys = ["response_headers", "response_rules"]
-        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.last("try_files") else {
+        guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tried else {
             return
         }
         let advice =
@@ -84,7 +95,7 @@ extension NginxImport {
     private func tellHidden(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) {
         if let place = scope.location(for: (location?.beginning ?? "") + "/.env"), !place.showsFiles { return }
         let advice =
-            "names that begin with a dot, but .well-known, get 404; write hidden: true below files to show them"
+            "names that begin with a dot, but .well-known, get 404 or go to the backend; write hidden: true below files to show them"
         remarks.add(.changed, directive.text, at: directive.place, advice)
     }
 
@@ -109,6 +120,18 @@ extension NginxImport {
     /// Whether nginx would have a file run, or led its requests elsewhere, in place of sending it.
     func isCode(_ path: String, in scope: NginxScope) -> Bool {
         Self.codeEndings.contains(where: path.hasSuffix) || !(scope.location(for: path)?.showsFiles ?? true)
+            || isGuarded(path, in: scope)
+    }
+
+    /// Whether the location of a page asks clients for another proof than the place that leads there.
+    private func isGuarded(_ path: String, in scope: NginxScope) -> Bool {
+        guard let block = scope.location(for: path)?.directive.block, !scope.levels.contains(block) else {
+            return false
+        }
+        let there = scope.server.entering(block)
+        let names = ["auth_basic", "auth_request", "auth_jwt"]
+        return names.contains { there.isOn($0) }
+            && (names + ["auth_basic_user_file"]).contains { there.last($0)?.arguments != scope.last($0)?.arguments }
     }
 
     /// Steps for what must not be sent as a file: index pages that nginx has run, and files of that kind.
@@ -126,7 +149,9 @@ extension NginxImport {
         guard let directive = scope.last("index") ?? folder.directive else { return [] }
         var steps: [Step] = []
         let advice =
-            "Apus runs no code, and does not show it: let nginx go on with it on a port of its own, and lead there"
+            isGuarded((location?.beginning ?? "") + "/\(code)", in: scope)
+            ? "only some clients may see \(code): write a route for folders that asks who they are"
+            : "Apus runs no code, and does not show it: let nginx go on with it on a port of its own, and lead there"
         if let dot = code.lastIndex(of: "."), scope.location(for: "/x" + code[dot...])?.servesFiles ?? true,
             Self.codeEndings.contains(String(code[dot...])), location?.mayEndInSlash ?? true
         {
@@ -236,7 +261,9 @@ extension NginxImport {
         }
         guard !pagesRules.isEmpty else { return }
         route.settings.append(pagesRules, to: ["response_rules"])
-        let advice = "all HTML pages of the location around it get its fields, not \(page) alone"
+        let advice =
+            "all HTML pages of the location around it get its fields, not \(page) alone; "
+            + "they keep their own fields of other names, and get each name once"
         remarks.add(.changed, place.directive.text, at: place.directive.place, advice)
     }
 }

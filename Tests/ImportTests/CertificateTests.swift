@@ -1,0 +1,80 @@
+import ApusConfiguration
+import Testing
+
+@testable import Import
+
+/// Sites that share an address, and have certificates of their own.
+@Suite("Certificates of several sites") struct CertificateTests {
+    private func sites(_ one: String, _ other: String) throws -> Imported {
+        let servers = [("a", one), ("b", other)].map { name, text in
+            "server { listen 443 ssl; server_name \(name).example; \(text) location / { return 204; } }"
+        }
+        return try nginx(
+            "ssl_certificate /a.pem; ssl_certificate_key /a.pem; " + servers.joined(separator: "\n"),
+            others: ["/a.pem": "", "/ca.pem": "", "/other.pem": ""]
+        )
+    }
+
+    private static let required = "ssl_client_certificate /ca.pem; ssl_verify_client on;"
+
+    @Test(
+        "a site that requires a certificate does so beside one that does not",
+        arguments: ["", "ssl_client_certificate /ca.pem; ssl_verify_client optional;"]
+    )
+    func requiredByOne(other: String) throws {
+        let yaml = try sites(other, Self.required).yaml
+        #expect(yaml.contains("client_certificates: {ca: /ca.pem, mode: optional}"), "\(yaml)")
+        let refusal = "- match: {host: b.example, maps: {client-verify: NONE}}\n        respond: {status: 400}"
+        #expect(yaml.contains("routes:\n      \(refusal)"), "\(yaml)")
+    }
+
+    @Test("the clients of one authority do not get into the site of another")
+    func twoAuthorities() throws {
+        let imported = try sites(Self.required, Self.required.replacing("/ca.pem", with: "/other.pem"))
+        #expect(
+            imported.yaml.contains("- match: {host: b.example}\n        respond: {status: 403}"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.remarks == ["2 refused ssl_verify_client on"])
+    }
+
+    @Test("a certificate that is missing is named though the listener has another")
+    func oneMissing() throws {
+        let imported = try sites("", "ssl_certificate /gone.pem; ssl_certificate_key /gone.key;")
+        #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
+    }
+
+    private func chains(_ one: String, _ other: String) throws -> Imported {
+        let routes =
+            "{virtual_hosts: [{domains: ['*'], routes: [{match: {prefix: /}, direct_response: {status: 204}}]}]}"
+        let filters = "[{name: http_connection_manager, typed_config: {route_config: \(routes)}}]"
+        let pair = "tls_certificates: [{certificate_chain: {filename: /a.pem}, private_key: {filename: /a.pem}}]"
+        let chains = [("a", one), ("b", other)].map { name, checks in
+            let common = checks.isEmpty ? pair : "\(pair), validation_context: {\(checks)}"
+            let context = "{require_client_certificate: \(!checks.isEmpty), common_tls_context: {\(common)}}"
+            return
+                "{filter_chain_match: {server_names: [\(name).example]}, tls_context: \(context), filters: \(filters)}"
+        }
+        let address = "{socket_address: {address: 0.0.0.0, port_value: 443}}"
+        return try Imported(
+            "listeners: [{address: \(address), filter_chains: [\(chains.joined(separator: ", "))]}]",
+            "envoy.yaml",
+            others: ["/a.pem": "", "/ca.pem": "", "/other.pem": ""],
+            from: .envoy
+        )
+    }
+
+    @Test(
+        "no chain of Envoy takes more certificates than it did",
+        arguments: [
+            ("", "", "{host: a.example, maps: {client-verify: NONE}}"),
+            ("", "trusted_ca: {filename: /other.pem}", "{host: a.example}"),
+            (", match_subject_alt_names: [{exact: c}]", "trusted_ca: {filename: /ca.pem}", "{host: a.example}"),
+        ]
+    )
+    func chainsOfEnvoy(more: String, other: String, refused: String) throws {
+        let yaml = try chains("trusted_ca: {filename: /ca.pem}\(more)", other).yaml
+        #expect(yaml.contains("- match: \(refused)\n        respond: {status: 403}"), "\(yaml)")
+        #expect(yaml.contains("- match: {host: b.example}\n        respond: {status: 204}"), "\(yaml)")
+    }
+}

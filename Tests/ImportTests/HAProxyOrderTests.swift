@@ -1,0 +1,110 @@
+import ApusConfiguration
+import Testing
+
+@testable import Import
+
+/// Which rules of HAProxy a request meets, and in which order.
+@Suite("Order of HAProxy's rules") struct HAProxyOrderTests {
+    private static let server = "server a 10.0.0.1:80"
+
+    @Test("METH_GET holds for HEAD, too")
+    func head() throws {
+        let yaml = try site("http-request deny if METH_GET").yaml
+        #expect(yaml.contains("- match: {methods: [GET, HEAD]}\n        respond: {status: 403}"), "\(yaml)")
+    }
+
+    @Test(
+        "no server gets the requests for a backend's statistics, and all others go on",
+        arguments: [
+            ("/stats", "{path_regex: \"/stats.*\"}"), ("/?stats", "{path: /, query: {stats: {present: true}}}"),
+        ]
+    )
+    func statistics(uri: String, match: String) throws {
+        let imported = try site("", backend: "stats uri \(uri)\n\(Self.server)")
+        #expect(
+            imported.yaml.contains("- match: \(match)\n        respond: {status: 501}\n      - pool: app"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.remarks == ["8 unserved stats uri \(uri)"])
+    }
+
+    @Test(
+        "a backend changes a request's fields after its frontend",
+        arguments: [
+            ("set-header X-A front", "set-header x-a back", "request_headers: {set: {x-a: back}}"),
+            ("del-header X-A", "set-header X-A back", "request_headers: {set: {X-A: back}}"),
+            ("set-header X-A front", "del-header X-A", "request_headers: {remove: [X-A]}"),
+            ("set-header Host a.example", "set-header Host b.example", "rewrite: {host: b.example}"),
+        ]
+    )
+    func fields(front: String, back: String, wanted: String) throws {
+        let yaml = try site("http-request \(front)", backend: "http-request \(back)\n\(Self.server)").yaml
+        #expect(yaml.contains(wanted), "\(yaml)")
+    }
+
+    @Test("the realm is the section's name where a rule names none")
+    func realm() throws {
+        let rule = "http-request auth unless { http_auth(team) }"
+        let yaml = try site(rule, backend: "\(Self.server)\nuserlist team\nuser a insecure-password b").yaml
+        #expect(yaml.contains("realm: web"), "\(yaml)")
+    }
+
+    @Test(
+        "a user has to be in the lists of both frontend and backend",
+        arguments: [("b", "users: {b: \"{PLAIN}y\"}"), ("c", "respond: {status: 403}")]
+    )
+    func twoLists(name: String, wanted: String) throws {
+        let lists =
+            "userlist all\nuser a insecure-password x\nuser b insecure-password y\n"
+            + "userlist few\nuser \(name) insecure-password y"
+        let yaml = try site(
+            "http-request auth unless { http_auth(all) }",
+            backend: "http-request auth unless { http_auth(few) }\n\(Self.server)\n\(lists)"
+        ).yaml
+        #expect(yaml.contains(wanted), "\(yaml)")
+    }
+
+    @Test("later conditions look at the path with its new beginning")
+    func newBeginning() throws {
+        let yaml = try site(
+            "http-request replace-path /api/(.*) /\\1\nuse_backend other if { path_beg /users/ }",
+            backend: "http-request deny if { path /admin }\n\(Self.server)"
+        ).yaml
+        #expect(yaml.contains("- match: {path: /api/admin}\n        respond: {status: 403}"), "\(yaml)")
+        let users = "- match: {path_prefix: /api/users}\n        rewrite: {path_prefix: /users}\n        pool: other"
+        #expect(yaml.contains(users), "\(yaml)")
+    }
+
+    @Test("requests get 501 where nobody can say what later conditions see of their path")
+    func unknownPath() throws {
+        let imported = try site(
+            "http-request replace-path ^/v[0-9]+/(.*) /\\1",
+            backend: "http-request deny if { path /admin }\n\(Self.server)"
+        )
+        #expect(imported.yaml.contains("501") && !imported.yaml.contains("rewrite"), "\(imported.yaml)")
+        #expect(imported.remarks.map { $0.hasPrefix("4 unserved http-request replace-path") } == [true])
+    }
+
+    @Test("a second change of the path is named")
+    func secondChange() throws {
+        let imported = try site(
+            "http-request replace-path /a/(.*) /b/\\1",
+            backend: "http-request replace-path /b/(.*) /c/\\1\n\(Self.server)"
+        )
+        #expect(imported.remarks.map { $0.hasPrefix("4 changed http-request replace-path") } == [true])
+    }
+
+    @Test(
+        "no later route gets the requests of a condition that Apus refuses",
+        arguments: [("use_backend other", 501), ("http-request deny", 403)]
+    )
+    func refusedCondition(rule: String, status: Int) throws {
+        let yaml = try site("\(rule) if { src a.example b.example } { path /b }").yaml
+        #expect(
+            yaml.contains("- match: {path: /b}\n        respond: {status: \(status)}\n      - pool: app"),
+            "\(yaml)"
+        )
+        let all = try site("\(rule) if { src a.example b.example }").yaml
+        #expect(all.contains("routes:\n      - respond: {status: \(status)}\npools"), "\(all)")
+    }
+}

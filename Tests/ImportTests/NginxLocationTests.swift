@@ -1,0 +1,150 @@
+import ApusConfiguration
+import Testing
+
+@testable import Import
+
+/// Which directives hold for the requests of a location.
+@Suite("Locations of nginx") struct NginxLocationTests {
+    private func server(_ text: String) throws -> Imported {
+        try nginx("server { listen 80; \(text) }", others: ["/users": ""])
+    }
+
+    @Test(
+        "inner blocks do not inherit try_files",
+        arguments: [
+            "root /www; try_files $uri @app; location @app { proxy_pass http://10.0.0.1; } location /a { }",
+            "root /www; location / { try_files $uri /index.html; location /a { } }",
+        ]
+    )
+    func inheritedPlaces(text: String) throws {
+        let yaml = try server(text).yaml
+        #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {folder: /www}\n      - "), "\(yaml)")
+    }
+
+    @Test("try_files beside a backend lets no other request go there")
+    func placesBesideBackend() throws {
+        let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")
+        #expect(closed.yaml.contains("routes:\n      - respond: {status: 501}"), "\(closed.yaml)")
+        #expect(closed.remarks == ["1 unserved try_files $uri =404"])
+        let led = try server(
+            "location / { try_files $uri @b; proxy_pass http://10.0.0.1; } location @b { proxy_pass http://10.0.0.2; }"
+        )
+        #expect(led.yaml.contains("pool: 10.0.0.2") && !led.yaml.contains("10.0.0.1"), "\(led.yaml)")
+        #expect(led.remarks == ["1 changed try_files $uri @b"])
+    }
+
+    @Test("methods that limit_except does not name need its password, and go to its backend")
+    func otherMethods() throws {
+        let asked = try server(
+            "location / { limit_except GET { auth_basic A; auth_basic_user_file /users; } proxy_pass http://10.0.0.1; }"
+        )
+        let routes = try #require(asked.configuration.listeners.first).routes
+        #expect(routes.map { $0.authentication != nil } == [false, true], "\(asked.yaml)")
+        #expect(asked.yaml.contains("routes:\n      - match: {methods: [GET, HEAD]}"), "\(asked.yaml)")
+        let led = try server(
+            "location / { limit_except GET { proxy_pass http://10.0.0.2; } proxy_pass http://10.0.0.1; }"
+        )
+        #expect(led.yaml.matches(of: /pool: (\S+)/).map(\.output.1) == ["10.0.0.1", "10.0.0.2"], "\(led.yaml)")
+    }
+
+    @Test("an if lets no other method past limit_except")
+    func methodsInCondition() throws {
+        let imported = try server(
+            "location / { limit_except GET { deny all; } if ($http_a) { add_header B c; } proxy_pass http://10.0.0.1; }"
+        )
+        let served = imported.yaml.split(separator: "\n      - ").filter { $0.contains("pool: ") }
+        #expect(served.map { $0.contains("methods: [GET, HEAD]") } == [true, true], "\(imported.yaml)")
+    }
+
+    @Test("a page that needs a password is not shown for another path")
+    func guardedPage() throws {
+        let password = "auth_basic A; auth_basic_user_file /users;"
+        let imported = try server(
+            "root /www; location / { try_files $uri $uri/ /index.html; } location = /index.html { \(password) }"
+        )
+        #expect(
+            imported.yaml.contains("- match: {path_regex: \".*/\"}\n        respond: {status: 501}"),
+            "\(imported.yaml)"
+        )
+        #expect(!imported.yaml.contains("try:"), "\(imported.yaml)")
+        let own = try server("root /www; location / { \(password) try_files $uri /index.html; }")
+        #expect(!own.yaml.contains("501"), "\(own.yaml)")
+    }
+
+    @Test("files that need the password of the application behind them are named")
+    func guardedApplication() throws {
+        let imported = try server(
+            "root /www; location / { try_files $uri @a; } "
+                + "location @a { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; }"
+        )
+        #expect(
+            imported.outcome.remarks.contains { $0.advice.hasPrefix("clients have to prove who they are for files") }
+        )
+    }
+
+    @Test("redirects to a folder and refusals have the fields of their location")
+    func ownAnswers() throws {
+        let yaml = try server(
+            "add_header A b always; location /in/ { proxy_pass http://10.0.0.1; } location /out { deny all; }"
+        ).yaml
+        for target in ["redirect: {path: /in/}", "respond: {status: 403}"] {
+            #expect(yaml.contains("response_headers: {add: {A: b}}\n        \(target)"), "\(yaml)")
+        }
+    }
+
+    @Test("a backend gets no empty Cookie where the client has sent none")
+    func sameField() throws {
+        let yaml = try server("location / { proxy_set_header Cookie $http_cookie; proxy_pass http://10.0.0.1; }").yaml
+        #expect(!yaml.contains("request_headers"), "\(yaml)")
+    }
+
+    @Test("an inner location has its redirect to the folder, with the time of expires")
+    func innerFolder() throws {
+        let yaml = try server("location /a/ { location /a/b/ { expires 1h; proxy_pass http://10.0.0.1; } }").yaml
+        let route =
+            "- match: {path: /a/b}\n        response_headers: {add: {Cache-Control: \"max-age=3600\"}}\n        redirect: {path: /a/b/}"
+        #expect(yaml.contains(route), "\(yaml)")
+    }
+
+    @Test(
+        "a new path belongs to the location that nginx would find for it",
+        arguments: [
+            ("location /new/secret { deny all; }", "", "{prefix: /new/secret}"),
+            ("", "location = /new/secret { deny all; }", "/new/secret"),
+            ("location ~ secret$ { deny all; }", "", "{regex: \".*secret\"}"),
+        ]
+    )
+    func rewrittenPath(beside: String, inside: String, refused: String) throws {
+        let yaml = try server(
+            "location /old/ { rewrite ^/old/(.*)$ /new/$1 last; } \(beside) "
+                + "location /new/ { \(inside) proxy_pass http://10.0.0.1; }"
+        ).yaml
+        let route = "- match: {path_prefix: /old, maps: {new-path: \(refused)}}\n        respond: {status: 403}"
+        #expect(yaml.contains(route), "\(yaml)")
+        #expect(yaml.contains(#""/new/${1}""#), "\(yaml)")
+    }
+
+    @Test("a setting that Apus refuses is named, also on a route that no directive stands for")
+    func refusedSetting() throws {
+        let imported = try server("add_header \"a b\" c always;")
+        #expect(imported.remarks.map { $0.contains("missing listeners.http.routes[0].response_headers") } == [true])
+    }
+
+    @Test("a server keeps its other names where one is no host")
+    func wrongName() throws {
+        let yaml = try nginx(
+            "server { listen 80; return 204; } server { listen 80; server_name a.example, b.example; return 410; }"
+        ).yaml
+        let routes = "- match: {host: b.example}\n        respond: {status: 410}\n      - respond: {status: 204}"
+        #expect(yaml.contains(routes), "\(yaml)")
+    }
+
+    @Test("a password holds for all paths that begin as its location does")
+    func guardedPrefix() throws {
+        let yaml = try server(
+            "location /admin { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; } "
+                + "location / { proxy_pass http://10.0.0.1; }"
+        ).yaml
+        #expect(yaml.contains("- match: {path_regex: \"/admin.*\"}\n        basic_auth: "), "\(yaml)")
+    }
+}
