@@ -35,7 +35,10 @@ package final class ClusterSide: @unchecked Sendable {
     /// The pool of each backend.
     private var owners: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
-    private var keys: [PoolKey] = []
+    /// In the order of ``supervisors``.
+    private var reported: [ReportedPool] = []
+    /// Those with health checks.
+    private var checked: [PoolSupervisor] = []
     private var living: [ClusterView.Member] = []
     /// Operators' decisions about backends, by the pool's name.
     private var decisions: [String: [Decision]] = [:]
@@ -90,12 +93,14 @@ package final class ClusterSide: @unchecked Sendable {
             self.supervisors.map { ($0.shared.settings.name, $0) },
             uniquingKeysWith: { first, _ in first }
         )
+        let known = Dictionary(self.reported.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
         self.supervisors = supervisors
-        self.keys = supervisors.map { ClusterKeys.pool($0.shared.settings.name) }
-        self.owners = [:]
+        self.reported = supervisors.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }
+        self.checked = supervisors.filter { $0.shared.pool.healthCheck != nil }
+        self.owners.removeAll(keepingCapacity: true)
         self.pools = [:]
         for (pool, supervisor) in supervisors.enumerated() {
-            self.pools[self.keys[pool]] = pool
+            self.pools[self.reported[pool].key] = pool
             for key in supervisor.roster.keys { self.owners[key] = pool }
         }
         if !self.living.isEmpty { for supervisor in supervisors { supervisor.apply(self.living) } }
@@ -198,6 +203,9 @@ package final class ClusterSide: @unchecked Sendable {
         }
         for pool in Set(counts.keys).union(rates.keys) {
             let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
+            if report.arrivalRate ?? 0 > 0 || report.counts.contains(where: { $0.inFlight > 0 }) {
+                self.reported[pool].wake()
+            }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
     }
@@ -241,19 +249,12 @@ package final class ClusterSide: @unchecked Sendable {
         var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.acceptedTold)
         self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
         load.counts.reserveCapacity(self.owners.count)
-        for (supervisor, pool) in zip(self.supervisors, self.keys) {
-            let report = supervisor.publishLoad(at: time)
-            let keys = supervisor.roster.keys
-            for count in report.counts {
-                let inFlight = UInt32(clamping: count.inFlight)
-                load.counts.append(.init(key: keys[count.backend], inFlight: inFlight))
-                load.inFlight &+= inFlight
-            }
-            if let rate = report.arrivalRate {
-                let milli = UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded()))
-                load.rates.append(.init(key: pool, milliPerSecond: milli))
-            }
+        for index in self.reported.indices {
+            if self.reported[index].isDue(at: time) { self.reported[index].read(self.supervisors[index], at: time) }
+            load.counts += self.reported[index].counts
+            if let rate = self.reported[index].rate { load.rates.append(rate) }
         }
+        for count in load.counts { load.inFlight &+= count.inFlight }
         let now = NIODeadline.now().uptimeNanoseconds
         for (key, nanoseconds) in self.buckets.takeUntold(atMost: Self.reportedBucketsMax, now: now) {
             load.bucketUses.append(.init(key: BucketKey(rawValue: key), microseconds: nanoseconds / 1_000))
@@ -263,7 +264,7 @@ package final class ClusterSide: @unchecked Sendable {
     }
 
     package func opinions(at time: Duration) -> [Opinion] {
-        self.supervisors.flatMap { supervisor in
+        self.checked.flatMap { supervisor in
             supervisor.backends.compactMap { backend in
                 guard let observation = backend.verdict?.ownObservation(now: time) else { return nil }
                 return Opinion(
@@ -289,7 +290,7 @@ package final class ClusterSide: @unchecked Sendable {
     /// Finds out which members seem faulty: those that find backends down which are up for this node.
     private func reviewMembers() {
         var members = FaultyMembers()
-        for supervisor in self.supervisors {
+        for supervisor in self.checked {
             for case let verdict? in supervisor.backends.lazy.map(\.verdict) { members.count(verdict) }
         }
         let faulty = members.names
@@ -308,13 +309,14 @@ package final class ClusterSide: @unchecked Sendable {
     private func refresh() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
+        let active = self.reported.indices.filter { !self.reported[$0].activity.isQuiet }.map { self.supervisors[$0] }
         // A node that is alone has no work to share.
         if self.living.count > 1 {
-            for supervisor in self.supervisors { isBusy = supervisor.refresh(at: now) || isBusy }
+            for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }
         }
         if now >= self.reviewAt {
             self.reviewAt = max(self.reviewAt + Self.reviewInterval, now)
-            for supervisor in self.supervisors { supervisor.reviewOutcomes() }
+            for supervisor in active { supervisor.reviewOutcomes() }
             // Without others there are no opinions of theirs to look through, for each backend.
             if self.living.count > 1 || !self.faulty.isEmpty { self.reviewMembers() }
         }

@@ -29,6 +29,7 @@ package final class PoolShared: Sendable {
     /// The limit on requests that have reached a second backend.
     package let retries: Slots
     package let outage: Outage
+    package let activity = PoolActivity()
     private let isClustered: Bool
     private let connectFailures: ConnectFailures
     private let present: NIOLockedValueBox<PoolRoster>

@@ -301,6 +301,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.isAnyUp = states.contains(.up)
         let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isHearsay }
         let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isHearsay }
+        self.shared.activity.wake()
         self.shared.states.withLockedValue { $0 = states }
         self.shared.isServing.withLockedValue { $0 = isServing }
         self.shared.uncheckedCount.withLockedValue { $0 = unchecked }

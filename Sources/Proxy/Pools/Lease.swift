@@ -16,6 +16,7 @@ struct Lease: ~Copyable {
         self.pool = pool
         self.backend = backend
         self.began = now
+        pool.shared.activity.wake()
     }
 
     deinit { self.pool.leaseEnded(at: self.backend, began: self.began) }

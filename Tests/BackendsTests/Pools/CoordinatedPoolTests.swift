@@ -59,6 +59,30 @@ import Testing
         #expect(self.picks(supervisor, 100) == [20, 80])
     }
 
+    @Test func a_pool_without_work_is_read_seldom_and_reported_all_the_same() throws {
+        let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
+        var pool = ReportedPool(supervisor)
+        var time = supervisor.now()
+        /// How often it is read in so many gossip intervals.
+        func reads(in intervals: Int) -> Int {
+            (0..<intervals).count { _ in
+                time += .milliseconds(100)
+                guard pool.isDue(at: time) else { return false }
+                pool.read(supervisor, at: time)
+                return true
+            }
+        }
+        #expect(reads(in: 100) == 100 && !pool.activity.isQuiet)
+        #expect(reads(in: 100) < 10 && pool.activity.isQuiet && pool.counts.map(\.inFlight) == [0, 0])
+        supervisor.update()
+        #expect(reads(in: 100) == 100)
+        // Work that nobody has announced is found by the next look, and keeps the pool busy.
+        _ = reads(in: 10)
+        _ = self.picks(supervisor, 2)
+        #expect(pool.activity.isQuiet && reads(in: 20) > 0 && pool.counts.map(\.inFlight) == [1, 1])
+        #expect(reads(in: 200) == 200)
+    }
+
     @Test func where_all_members_drain_they_go_on_checking() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "health_check: {interval: 1s}")
         var members = try self.members("own", "b")

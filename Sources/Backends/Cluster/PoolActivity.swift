@@ -1,0 +1,74 @@
+import Balancing
+import Gossip
+import Synchronization
+
+/// Whether a pool is quiet: no member has had work for it for a while.
+///
+/// The control side looks at a busy pool 50 times a second and at a quiet one every two seconds, so that thousands of pools without
+/// requests cost little.
+package final class PoolActivity: Sendable {
+    private let quiet = Atomic<Bool>(false)
+
+    var isQuiet: Bool { self.quiet.load(ordering: .relaxed) }
+
+    /// The pool has work, or has changed; any thread may say so.
+    package func wake() {
+        // Event loops only read it while the pool is busy.
+        if self.isQuiet { self.quiet.store(false, ordering: .relaxed) }
+    }
+
+    fileprivate func rest() { self.quiet.store(true, ordering: .sequentiallyConsistent) }
+}
+
+/// What this node reports of one pool's load, which is read anew only while the pool is not quiet.
+struct ReportedPool {
+    /// How long a pool is without work before it is quiet.
+    static let quietTime = Duration.seconds(10)
+    /// The time between two looks at a quiet pool; these also find work that began just as it became quiet.
+    static let quietInterval = Duration.seconds(2)
+
+    let activity: PoolActivity
+    let key: PoolKey
+    private(set) var counts: [LoadReport.BackendCount] = []
+    private(set) var rate: LoadReport.PoolRate?
+    /// Since when it has had no work; nil before it was first read, and while it is quiet.
+    private var idleSince: Duration?
+    /// When it is read next, if it is quiet then.
+    private var dueAt = Duration.zero
+
+    init(_ supervisor: PoolSupervisor) {
+        self.activity = supervisor.shared.activity
+        self.key = ClusterKeys.pool(supervisor.shared.settings.name)
+    }
+
+    func isDue(at time: Duration) -> Bool { !self.activity.isQuiet || time >= self.dueAt }
+
+    /// Another member has work for it.
+    mutating func wake() {
+        self.idleSince = nil
+        self.activity.wake()
+    }
+
+    /// Reads what the pool has in flight, and how fast work arrives.
+    mutating func read(_ supervisor: PoolSupervisor, at time: Duration) {
+        let wasQuiet = self.activity.isQuiet
+        if wasQuiet {
+            _ = supervisor.refresh(at: time)
+            supervisor.reviewOutcomes()
+        }
+        let (report, keys) = (supervisor.publishLoad(at: time), supervisor.roster.keys)
+        self.counts = report.counts.map { .init(key: keys[$0.backend], inFlight: UInt32(clamping: $0.inFlight)) }
+        self.rate = report.arrivalRate.map { rate in
+            .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
+        }
+        // Spread by the key, so that not all are read in one turn.
+        self.dueAt = time + Self.quietInterval - .milliseconds(self.key.rawValue % 500)
+        if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 }) {
+            self.wake()
+        } else if !wasQuiet {
+            let since = self.idleSince ?? time
+            self.idleSince = time - since < Self.quietTime ? since : nil
+            if self.idleSince == nil { self.activity.rest() }
+        }
+    }
+}
