@@ -63,7 +63,9 @@ package final class ProxyServer: Sendable {
         /// nil until somebody asks.
         var describedListeners: [ListenerReport]?
         /// In the configuration's order.
-        var supervisors: [PoolSupervisor]
+        var supervisors: [PoolSupervisor] { didSet { self.judgedPools = nil } }
+        /// nil until somebody asks.
+        var judgedPools: [PoolShared]?
         var listeners: [OpenListener] = []
         /// Sockets that are bound and from which nobody accepts yet.
         var bound: [BoundListener] = []
@@ -77,6 +79,13 @@ package final class ProxyServer: Sendable {
 
         /// What the event loops share of each pool, in the configuration's order.
         var pools: [PoolShared] { self.supervisors.map(\.shared) }
+
+        /// Those that readiness depends on, which is asked for ten times a second: with health checks, or critical.
+        mutating func poolsOfReadiness() -> [PoolShared] {
+            let pools = self.judgedPools ?? self.pools.filter { $0.pool.healthCheck != nil || $0.settings.isCritical }
+            self.judgedPools = pools
+            return pools
+        }
 
         /// Whether all that was bound at the start is open.
         var isOpen: Bool { self.bound.isEmpty && self.opening == nil }

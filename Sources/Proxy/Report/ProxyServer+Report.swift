@@ -206,7 +206,7 @@ extension ProxyServer {
 
     /// Backends with a health check of which this node has no result yet, whatever other members report.
     package var uncheckedCount: Int {
-        self.state.withLockedValue { $0.pools }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
+        self.state.withLockedValue { $0.poolsOfReadiness() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
     }
 
     /// Whether each pool has a usable backend, or the first results of all its backends.
@@ -216,7 +216,7 @@ extension ProxyServer {
 
     /// Names of pools marked `critical` that have no usable backend.
     package var criticalPoolsDown: [String] {
-        self.state.withLockedValue { $0.pools }
+        self.state.withLockedValue { $0.poolsOfReadiness() }
             .filter { $0.settings.isCritical && !$0.isServing.withLockedValue { $0 } }
             .map(\.settings.name)
     }
