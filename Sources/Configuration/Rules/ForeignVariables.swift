@@ -18,6 +18,8 @@ enum ForeignVariables {
     ///
     /// `hasGroups`: Whether `$1` can stand for a group of an expression: otherwise it may be a price.
     static func found(in text: String, hasGroups: Bool) -> [(written: String, name: String)] {
+        // The expressions below are compiled for each call.
+        guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }
         let dollars = text.matches(of: #/\$([A-Za-z0-9_]+)/#).compactMap { match -> (String, String)? in
             name(ofNginx: String(match.output.1), hasGroups: hasGroups).map { (String(match.output.0), $0) }
         }
