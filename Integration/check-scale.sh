@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tries what the manual states as limits: runs a node with each row of its table of limits at a tenth of the limit and at the limit,
-# then with 10,000 checked backends and with a map of 1,000 expressions, which have no limit of their own. Prints what a node needs.
+# then with 10,000 checked backends and with a map of 1,000 expressions, which have no limit of their own, and with
+# thousands of TLS clients that come and go. Prints what a node needs.
 # Fails where that grows more than twice as fast as the number, a request has no answer, a living backend is found down, or a
 # command takes long.
 #

@@ -5,7 +5,7 @@ usage: scale.py FOLDER BACKEND_PORT APUS MANUAL [--short] [--haproxy PORT] [ROW.
 For each row of the table of limits it prints what a node needs: processor time until it is ready, memory then, processor time for a
 request, where backends are checked the share of a core that this takes, and how long a command takes meanwhile. One of the first
 four that grows more than twice as fast as the number fails, and so does a request without its answer, a living backend that is
-found down, and a command that takes long.
+found down, and a command that takes long. In the end thousands of TLS clients come and go, whose memory has to be given back.
 """
 
 import argparse
@@ -15,6 +15,7 @@ import json
 import pathlib
 import re
 import socket
+import ssl
 import statistics
 import subprocess
 import sys
@@ -23,7 +24,7 @@ import time
 
 from scale_peers import PEERS
 from scale_peers import text as haproxy_text
-from scale_rows import OTHERS, ROWS, Trial
+from scale_rows import OTHERS, ROWS, Trial, certificates
 
 UNITS = {"KiB": 1024, "MiB": 1024 * 1024}
 NAMES = ("processor time until ready", "memory", "processor time for a request", "share of a core")
@@ -36,6 +37,8 @@ START = 300
 REQUESTS = 200
 # Rows whose nodes work while nobody sends a request.
 CHECKED = ("pools", "backends of a pool", "backends checked every 2 s", "backends on an open page")
+# The last row, and how many clients come at a time and how often.
+TLS_ROW, TLS_CLIENTS, TLS_ROUNDS = "memory after TLS clients", 5000, 8
 # The rows of the short form: those where work for each pair of things, or for all when one has changed, would show first.
 SHORT = (
     "bytes, with all included files",
@@ -219,6 +222,46 @@ class Bench:
         finally:
             self.stop(process)
 
+    def tls_clients(self):
+        """Says how much memory a node has before, with and after many TLS clients; returns what was wrong."""
+        folder = pathlib.Path(self.options.folder) / "tls-clients"
+        folder.mkdir()
+        trial, faults, admin = Trial(folder, self.options.backend_port), Faults(), Admin(folder)
+        certificates(trial, 1)
+        process = self.start([self.options.apus, "run", "--config", trial.file("apus.yaml", trial.text())], folder)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        try:
+            until(START, lambda: admin.ask("/readyz")[0] == 200)
+            ports = {one["name"]: int(one["address"].rsplit(":", 1)[1]) for one in json.loads(admin.ask("/v1/status")[1])["listeners"]}
+            fresh, most = memory(process.pid), 0
+            for _ in range(TLS_ROUNDS):
+                clients = [http.client.HTTPSConnection("127.0.0.1", ports["secure"], context=context) for _ in range(TLS_CLIENTS)]
+                for client in clients:
+                    client.request("GET", "/tiny")
+                    client.getresponse().read()
+                most = max(most, memory(process.pid))
+                for client in clients:
+                    client.close()
+            left, longest = time.monotonic(), 0
+
+            def is_given_back():
+                nonlocal longest
+                begin = time.monotonic()
+                send(ports["web"], trial.requests, 1, faults)
+                longest = max(longest, time.monotonic() - begin)
+                return memory(process.pid) < fresh + (most - fresh) / 3
+
+            faults.expect(until(60, is_given_back), "it was not given back within a minute")
+            faults.expect(longest < LONGEST, f"a request took {longest:.1f} s meanwhile")
+            print(
+                f"{TLS_ROW}: {fresh:.0f} MiB fresh, {most:.0f} with {TLS_CLIENTS} clients, {memory(process.pid):.0f} after"
+                f" {time.monotonic() - left:.0f} s; no request took more than {longest * 1000:.0f} ms meanwhile"
+            )
+            return faults
+        finally:
+            self.stop(process)
+
     def haproxy(self, name, count, seconds):
         """The same of HAProxy."""
         folder = pathlib.Path(self.options.folder) / f"haproxy-{re.sub('[^a-z]+', '-', name.lower())}"
@@ -288,6 +331,11 @@ def main():
             print(f"FAILED  {name}: {fault}")
         failed += bool(faults)
         sys.stdout.flush()
+    if TLS_ROW in options.rows or not (options.rows or options.short):
+        faults = bench.tls_clients()
+        for fault in faults:
+            print(f"FAILED  {TLS_ROW}: {fault}")
+        tried, failed = tried + 1, failed + bool(faults)
     print(f"{tried - failed} passed, {failed} failed")
     sys.exit(failed > 0 or tried == 0)
 
