@@ -77,6 +77,7 @@ let package = Package(
             path: "Sources/Configuration"
         ),
         .target(name: "Import", dependencies: ["ApusConfiguration", "Base"]),
+        .target(name: "Kubernetes", dependencies: ["ApusConfiguration", "Base", "Import"]),
         .target(name: "Files", dependencies: ["ApusConfiguration", "Base", "CLinux", "HTTPWire"]),
         .target(
             name: "Discovery",
@@ -137,8 +138,8 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Base", "Certificates", "Cluster", "Control", "Cryptography",
-                    "Discovery", "EventLoops", "Files", "Gossip", "Health", "Logs", "Proxy", "Routing", "Statistics",
-                    "Systemd",
+                    "Discovery", "EventLoops", "Files", "Gossip", "Health", "Kubernetes", "Logs", "Proxy", "Routing",
+                    "Statistics", "Systemd",
                 ],
                 and: nio + logging + lifecycle
             )
@@ -155,7 +156,8 @@ let package = Package(
             name: "apus",
             dependencies: modules(
                 [
-                    "Access", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Node",
+                    "Access", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
+                    "Node",
                     "Statistics", "Terminal",
                 ],
                 and: nio + logging + arguments
@@ -187,6 +189,7 @@ let package = Package(
         ),
         .testTarget(name: "ConfigurationTests", dependencies: ["ApusConfiguration", "Base", "TestSupport"]),
         .testTarget(name: "FilesTests", dependencies: ["ApusConfiguration", "Base", "Files", "HTTPWire"]),
+        .testTarget(name: "KubernetesTests", dependencies: ["ApusConfiguration", "Base", "Kubernetes"]),
         .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
         .testTarget(
             name: "DiscoveryTests",

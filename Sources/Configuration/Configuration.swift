@@ -32,6 +32,8 @@ package struct Configuration: Sendable, Equatable {
     package var traces: Traces?
     /// Whose containers add pools and routes; nil, the default, for nobody's.
     package var docker: DockerSource?
+    /// The API server whose Ingresses add pools, routes and certificates; nil for none.
+    package var kubernetes: KubernetesSource?
     /// Tables that values of requests are looked up in, in the file's order; default none.
     package var maps: [ValueMap] = []
 

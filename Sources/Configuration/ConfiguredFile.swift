@@ -22,6 +22,8 @@ package enum ConfiguredFile: Sendable, Hashable {
     case tokenKeys(String)
     /// A password hash in the configuration itself; whoever checks files of users knows which kinds of hashes there are.
     case passwordHash(String)
+    /// A certificate with its key that an object outside of the file has.
+    case suppliedCertificate(SuppliedCertificate)
     /// The file of an error page.
     case page(String)
     /// A folder whose files are served.
@@ -37,7 +39,7 @@ package enum ConfiguredFile: Sendable, Hashable {
             .backends(let path), .users(let path), .tokenKeys(let path), .page(let path), .folder(let path),
             .map(let path, _, _):
             path
-        case .passwordHash: nil
+        case .passwordHash, .suppliedCertificate: nil
         }
     }
 }

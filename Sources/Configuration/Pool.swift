@@ -157,6 +157,8 @@ package struct Pool: Sendable, Equatable {
             case services(String)
             case file(String)
             case url(RemoteList)
+            /// The source of the pool keeps it up to date, by this name.
+            case supplied(String)
         }
     }
 

@@ -42,12 +42,14 @@ extension Listener {
     package struct TLS: Sendable, Equatable {
         /// Chosen by the name that a client asks for; the first is for all other names.
         ///
-        /// Empty only where certificates are ordered (``automatic``).
+        /// Empty only where certificates are ordered (``automatic``) or ``supplied``.
         package var certificates: [CertificateFiles]
+        /// Those that objects outside of the file bring; the file's own go first.
+        package var supplied: [SuppliedCertificate] = []
         /// Names for which certificates are ordered, in lower case; what ``certificates`` has goes first.
         package var automatic: [String] = []
         /// Whether these are the hosts that routes name exactly, also routes that objects outside of the file add.
-        var followsRoutes = false
+        package var followsRoutes = false
         /// Default 1.2, as Mozilla's intermediate settings.
         package var minimum: TLSMinimum
         /// Cipher suites of TLS 1.2, of which a client takes the one it likes best; default ``TLSCiphers/intermediate``.

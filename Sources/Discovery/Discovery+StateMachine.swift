@@ -58,6 +58,8 @@ extension Discovery {
         private(set) var lists: KnownLists
         private var pools: [String: Watched] = [:]
         private var additions: [String: [BackendAddition]] = [:]
+        /// By the name of a supplied list, the pools that are made of it.
+        private var suppliedPools: [String: [String]] = [:]
         /// Pools whose backends must be composed again, because their lists may have changed.
         private var stale: Set<String> = []
         /// Pools with changes that were not reported yet.
@@ -81,7 +83,11 @@ extension Discovery.StateMachine {
             need(Needs(), for: name, at: now)
         }
         let forDatagrams = configuration.datagramPools
+        suppliedPools = [:]
         for (index, pool) in configuration.pools.enumerated() {
+            for case .supplied(let list) in pool.sources.map(\.kind) {
+                suppliedPools[list, default: []].append(pool.name)
+            }
             let refusesUnixSockets = pool.needsAddresses || forDatagrams.contains(index)
             var watched = pools[pool.name] ?? Watched(pool: pool, refusesUnixSockets: refusesUnixSockets)
             watched.pool = pool
@@ -100,6 +106,14 @@ extension Discovery.StateMachine {
         for (name, watched) in pools where watched.additions != additions[name] ?? [] {
             pools[name]?.additions = additions[name] ?? []
             stale.insert(name)
+        }
+    }
+
+    /// Replaces lists that the source of pools keeps up to date, by name; nil forgets one.
+    mutating func supply(_ changed: [String: [ListedBackend]?]) {
+        for (name, backends) in changed {
+            lists.supplied[name] = backends
+            stale.formUnion(suppliedPools[name] ?? [])
         }
     }
 
@@ -190,6 +204,7 @@ extension Discovery.StateMachine {
                 case .services(let service): needs.services.insert(service.lowercased())
                 case .file(let path): needs.files.insert(path)
                 case .url(let list): needs.remote.insert(RemotePlace(pool: name, name: list.name))
+                case .supplied: break
                 }
             }
             let composed = Composition(

@@ -88,6 +88,14 @@ package final class Discovery: Sendable {
         advance()
     }
 
+    /// Replaces lists that the source of pools keeps up to date, by name; nil forgets one.
+    ///
+    /// It costs as much as these lists are long. ``takeChanges()`` includes them from then on.
+    package func supply(_ lists: [String: [ListedBackend]?]) {
+        state.withLock { $0.supply(lists) }
+        advance()
+    }
+
     /// Sets how to ask other nodes of the cluster when a name server does not answer.
     package func apply(_ members: MemberLists) { self.members.withLock { $0 = members } }
 

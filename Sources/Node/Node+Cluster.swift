@@ -6,6 +6,7 @@ import Cluster
 import Control
 import Discovery
 import Gossip
+import Kubernetes
 import Logging
 import NIOCore
 import Proxy
@@ -20,6 +21,13 @@ extension Node {
         var instance: Int?
         /// For what operators can act on.
         var logger: Logger
+        /// Answers members that ask for the objects of Kubernetes; nil without any.
+        let ingresses: IngressController?
+
+        init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
+            (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
+            self.ingresses = Node.ingressController(for: configuration)
+        }
     }
 
     /// Makes the node's part in the cluster; a node without the configuration's section is a cluster of one.
@@ -63,7 +71,8 @@ extension Node {
             hooks.onCertificateDigest = { certificates.announced($1, by: $0) }
             hooks.certificates = { certificates.answer($0, of: $1) }
             hooks.nameList = { discovery.list(for: $0) }
-            hooks.onInquiry = { observer.answer($0) }
+            let ingresses = part.configuration.sharesSecrets ? part.ingresses : nil
+            hooks.onInquiry = { ingresses?.answer($0) ?? observer.answer($0) }
             hooks.onLoad = { member, report, now in
                 dataPlane.receive(report, from: member, at: now)
                 review.heard(report, at: now)

@@ -32,6 +32,7 @@ package final class Node: Sendable {
     private let review: DecisionReview
     private let endpoints: [any Service]
     private let containers: ContainerService
+    private let ingresses: IngressService?
     private let admin: AdminServer?
     private let metrics: MetricsServer?
     private let health: HealthServer?
@@ -53,29 +54,28 @@ package final class Node: Sendable {
         instance: Int?,
         logger: Logger,
         lookingUp lookup: (any NameLookup)? = nil,
-        adding first: ContainerWatch.State? = nil,
+        adding first: SourceState? = nil,
         watching containers: @escaping ContainerSource = Node.noContainers,
         reading load: @escaping @Sendable () throws(BadConfiguration) -> Configuration = Node.noFile
     ) throws {
         var logger = logger
         self.name = Self.name(configuration.node.name, instance: instance)
         logger[metadataKey: "node"] = "\(self.name)"
-        self.logger = logger
         let inherited = try InheritedSockets.take()
         let joined = JoinedConfiguration(configuration.using(inherited), first)
         let configuration = joined.whole
         Self.warn(ofUnused: inherited, by: configuration, logger: logger)
         let controlGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        self.controlGroup = controlGroup
         let controlLoop = controlGroup.next()
+        (self.logger, self.controlGroup) = (logger, controlGroup)
         let lists = ListClient(on: controlLoop, logger: logger)
         let lookup = lookup ?? Resolver(configuration.resolver)
         let discovery = Discovery(lookup: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
-        let readiness = Readiness(proxy: proxy, cluster: configuration.cluster) { discovery.unreadLists }
+        let part = ClusterPart(configuration: configuration, name: self.name, instance: instance, logger: logger)
+        let readiness = Readiness(proxy: proxy, part) { discovery.unreadLists }
         let observer = Observer(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.observer) = (discovery, proxy, readiness, observer)
-        let part = ClusterPart(configuration: configuration, name: self.name, instance: instance, logger: logger)
         self.review = DecisionReview(discovery: discovery, logger: logger)
         self.certificates = Self.makeCertificates(part, proxy, readiness, lookup, controlLoop)
         self.cluster = try Self.makeCluster(
@@ -101,6 +101,7 @@ package final class Node: Sendable {
             load: { () throws(BadConfiguration) in try load().using(inherited) }
         ) { try operators.readTokens(after: cluster?.readKeysToUse()) }
         self.containers = ContainerService(source: containers, reload: self.reload)
+        self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
         let sources = Self.sources(
             name: self.name,
             instance: instance,
@@ -169,7 +170,8 @@ package final class Node: Sendable {
         case .folder(let path): ServedFolder.problems(of: path)
         case .map(let path, let kind, let ignoresCase):
             MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
-        case .certificate, .key, .authorities, .revocations: TLSFileCheck.problems(of: file, isStrict: isStrict)
+        case .certificate, .key, .authorities, .revocations, .suppliedCertificate:
+            TLSFileCheck.problems(of: file, isStrict: isStrict)
         }
     }
 
@@ -197,8 +199,10 @@ package final class Node: Sendable {
         let clusterServices = self.clusterServices.map { service in
             LaterService(service: service) { try await self.untilEndpointsBound() }
         }
+        // Pods go on moving while the data plane is drained.
+        let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
         let services =
-            signals + self.endpoints + clusterServices + [
+            signals + self.endpoints + clusterServices + ingresses + [
                 self.observer, self.review,
                 ProxyService(
                     untilBound: {

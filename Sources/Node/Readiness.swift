@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Control
+import Kubernetes
 import NIOConcurrencyHelpers
 import Proxy
 
@@ -40,17 +41,19 @@ final class Readiness: Sendable {
     /// cluster.
     private let joinTimeout: Duration?
     private let unreadLists: @Sendable () -> [String]?
+    private let ingresses: IngressController?
     private let state = NIOLockedValueBox(State())
 
     /// A node that is not ready yet.
     ///
     /// - Parameters:
     ///   - proxy: The data plane.
-    ///   - cluster: Says how long it waits for the cluster's state, too; nil without a cluster.
+    ///   - part: Says whether it waits for the cluster's state and for the objects of Kubernetes, too.
     ///   - unreadLists: The lists of backends that were never read; nil when pools need none.
-    init(proxy: ProxyServer, cluster: Configuration.Cluster?, unreadLists: @escaping @Sendable () -> [String]?) {
+    init(proxy: ProxyServer, _ part: Node.ClusterPart, unreadLists: @escaping @Sendable () -> [String]?) {
+        self.ingresses = part.ingresses
         self.proxy = proxy
-        self.joinTimeout = cluster?.joinTimeout
+        self.joinTimeout = part.configuration.cluster?.joinTimeout
         self.unreadLists = unreadLists
     }
 
@@ -154,6 +157,8 @@ final class Readiness: Sendable {
                 detail: unread.isEmpty ? "read" : "never read: \(Self.list(unread))"
             )
         }
+        // It has no deadline: a node without routes would answer 404, which no front takes for a failure.
+        checks["kubernetes"] = self.ingresses.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
         if self.joinTimeout != nil {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
             checks["cluster"] = .init(

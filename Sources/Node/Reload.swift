@@ -30,6 +30,8 @@ final class Reload: Sendable {
     /// What is wrong with what others than the file add, for reports.
     private let faults: NIOLockedValueBox<[OriginFault]>
     private let unused = NIOLockedValueBox<UnusedContainers?>(nil)
+    /// By source, why its last change was not applied.
+    private let refusals = NIOLockedValueBox<[PartSource: String]>([:])
     private let line = SingleFile()
 
     /// What a reload works with.
@@ -65,6 +67,12 @@ final class Reload: Sendable {
 
     /// Whose containers add to the configuration in force; nil for nobody's.
     var docker: DockerSource? { self.present.withLockedValue { $0.file.docker } }
+
+    /// The configuration in force, as the file has it.
+    var file: Configuration { self.present.withLockedValue { $0.file } }
+
+    /// All that is wrong with what others than the file add.
+    var allFaults: [PartFault] { self.present.withLockedValue { $0.faults } }
 
     /// Reads the configuration and applies it; whatever is wrong changes nothing, is logged and returned.
     ///
@@ -180,6 +188,7 @@ final class Reload: Sendable {
         if old.health != new.health { keys.append("health") }
         if old.admin != new.admin || old.adminAccess != new.adminAccess { keys.append("admin") }
         if old.metrics != new.metrics { keys.append("metrics") }
+        if old.kubernetes != new.kubernetes { keys.append("kubernetes") }
         return keys
     }
 }
@@ -188,14 +197,13 @@ final class Reload: Sendable {
 
 /// What containers add and could not be applied.
 private struct UnusedContainers {
-    var state: ContainerWatch.State
+    var state: SourceState
     var source: DockerSource
-    var reason: String
 }
 
 extension Reload {
     /// Uses what containers add, in place of what they added before; the file is not read.
-    func use(_ containers: ContainerWatch.State, of source: DockerSource) async {
+    func use(_ containers: SourceState, of source: DockerSource) async {
         await self.readiness.untilStartToldOrEnding()
         while await self.line.run({ await self.useAlone(containers, of: source) }) == nil {
             // Too many wait already.
@@ -212,33 +220,47 @@ extension Reload {
         }
     }
 
-    private func useAlone(_ containers: ContainerWatch.State, of source: DockerSource) async {
-        guard !self.readiness.isEnding else { return }
+    /// Uses what Ingresses add, in place of what they added before; false where that has to be tried again.
+    func use(ingresses: SourceState) async -> Bool {
+        await self.readiness.untilStartToldOrEnding()
+        return await self.line.run { await self.useAlone(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
+    }
+
+    private func useAlone(_ containers: SourceState, of source: DockerSource) async {
+        let isUsed = await self.useAlone(.docker) { $0.with(containers, of: source) }
+        self.unused.withLockedValue { $0 = isUsed ? nil : UnusedContainers(state: containers, source: source) }
+    }
+
+    /// Applies the change of a source; false, with the reason in the log, where all stays as it is.
+    private func useAlone(
+        _ source: PartSource,
+        _ change: @escaping @Sendable (JoinedConfiguration) -> JoinedConfiguration
+    ) async -> Bool {
+        guard !self.readiness.isEnding else { return true }
         let present = self.present.withLockedValue { $0 }
         do {
-            let next = try await Self.reader.runIfActive { present.with(containers, of: source) }
+            let next = try await Self.reader.runIfActive { change(present) }
             if next.whole == present.whole {
                 self.keep(next)
             } else if next.hasOnlyOtherBackends(than: present) {
                 self.keep(next)
                 await self.findBackends()
             } else {
-                // One container's checks must not hold up the others.
+                // One object's checks must not hold up the others.
                 let failure = try await self.serve(next, awaitsChecks: false)
                 if let failure { self.logger.error("a listener is not open", metadata: ["reason": "\(failure)"]) }
             }
-            self.unused.withLockedValue { $0 = nil }
+            self.refusals.withLockedValue { $0[source] = nil }
+            return true
         } catch {
-            let unused = UnusedContainers(state: containers, source: source, reason: "\(error)")
-            let known = self.unused.withLockedValue { present in
-                defer { present = unused }
-                return present?.reason
+            guard self.refusals.withLockedValue({ $0.updateValue("\(error)", forKey: source) }) != "\(error)" else {
+                return false
             }
-            guard unused.reason != known else { return }
             self.logger.error(
-                "changes of containers are not applied; will try again",
-                metadata: ["reason": "\(unused.reason)"]
+                "changes of \(source.objects) are not applied; will try again",
+                metadata: ["reason": "\(error)"]
             )
+            return false
         }
     }
 

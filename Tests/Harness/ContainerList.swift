@@ -4,8 +4,8 @@
 /// What containers add to a node's configuration, as a test says it.
 final class ContainerList: Sendable {
     private struct State {
-        var containers = ContainerWatch.State()
-        var listeners: [AsyncStream<ContainerWatch.State>.Continuation] = []
+        var containers = SourceState()
+        var listeners: [AsyncStream<SourceState>.Continuation] = []
     }
 
     private let state = Monitor(State())
@@ -16,7 +16,7 @@ final class ContainerList: Sendable {
     }
 
     /// What an engine would tell now.
-    var now: ContainerWatch.State { state.now.containers }
+    var now: SourceState { state.now.containers }
 
     /// Replaces all containers, and tells the node.
     func set(_ containers: KeyValuePairs<String, String>) throws {
@@ -36,7 +36,7 @@ final class ContainerList: Sendable {
     func fail(_ reason: String) { state.update { $0.containers.trouble = reason } }
 
     /// What a node hears of them.
-    @Sendable func watch(_: DockerSource) -> AsyncStream<ContainerWatch.State> {
+    @Sendable func watch(_: DockerSource) -> AsyncStream<SourceState> {
         AsyncStream { continuation in
             state.update { state in
                 state.listeners.append(continuation)

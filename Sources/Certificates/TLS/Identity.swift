@@ -11,7 +11,7 @@ package struct Identity: Sendable {
     /// Names that it is for, lower case; wildcards as they are written.
     ///
     /// An ordered certificate may have addresses, too.
-    let names: [String]
+    var names: [String]
     /// Until when, in seconds since 1970.
     package let notAfter: Int
 
@@ -31,11 +31,18 @@ package struct Identity: Sendable {
     /// A certificate that was not read from a file; nil when it cannot be used.
     ///
     /// `name`: Its name in reports.
-    init?(name: String, chain: [UInt8], key: [UInt8]) {
+    init?(name: String, chain: [UInt8], key: [UInt8]) { self.init(shownAs: "auto:\(name)", chain: chain, key: key) }
+
+    /// Nil when it cannot be used.
+    init?(_ supplied: SuppliedCertificate) {
+        self.init(shownAs: supplied.name, chain: supplied.chain, key: supplied.key)
+    }
+
+    private init?(shownAs name: String, chain: [UInt8], key: [UInt8]) {
         guard let chain = try? NIOSSLCertificate.fromPEMBytes(chain), let leaf = chain.first,
             let key = try? NIOSSLPrivateKey(bytes: key, format: .pem)
         else { return nil }
-        self.files = CertificateFiles(certificate: "auto:\(name)", key: "auto:\(name)")
+        self.files = CertificateFiles(certificate: name, key: name)
         self.chain = chain
         self.key = key
         let addresses = leaf.addresses
@@ -81,8 +88,10 @@ package struct Identity: Sendable {
     /// The certificates as the TLS library takes them.
     var sources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
-    /// Whether certificates and key are the same, whatever files they are in.
-    func isSame(as other: Identity) -> Bool { self.chain == other.chain && self.key == other.key }
+    /// Whether names, certificates and key are the same, whatever files they are in.
+    func isSame(as other: Identity) -> Bool {
+        self.names == other.names && self.chain == other.chain && self.key == other.key
+    }
 
     /// The fault of a certificate that has expired or is not valid yet; nil within its validity.
     ///

@@ -16,6 +16,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// What was read from one version of the files.
     package struct Snapshot: Sendable {
         let identities: [Identity]
+        /// What each supplied certificate was read as, by name: a change of one among thousands reads that one.
+        var supplied: [String: (source: SuppliedCertificate, identity: Identity)] = [:]
         let authorities: [NIOSSLCertificate]
         /// The same where the TLS library cannot verify clients by them; else nil.
         let anchors: TrustAnchors?
@@ -61,8 +63,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
         // A reload tells what is wrong with the files by itself.
         self.told = previous?.told ?? NIOLockedValueBox(ToldReasons(interval: 3_600))
-        let before = previous?.configured == configured ? previous?.present.withLockedValue { $0 } : nil
-        self.present = NIOLockedValueBox(try Self.load(configured, issued, previous: before))
+        let before = previous?.snapshot
+        let isSame = previous?.configured == configured
+        self.present = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
     }
 
     /// Whether other certificates have been ordered since it was loaded.
@@ -142,18 +145,18 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// Blocks.
     package func load() throws {
         let before = self.present.withLockedValue { $0 }
-        let new = try Self.load(self.configured, self.issued, previous: before)
+        let new = try Self.load(self.configured, self.issued, previous: before, isReusable: true)
         self.present.withLockedValue { $0 = new }
     }
 
-    /// Names that certificates have to be ordered for: those that no file is for.
+    /// Names that certificates have to be ordered for: those that no file and no supplied certificate is for.
     package var automaticNames: [String] {
         Self.automaticNames(self.configured, beside: self.identities.prefix(self.configured.certificates.count))
     }
 
     private static func automaticNames(_ configured: Listener.TLS, beside files: ArraySlice<Identity>) -> [String] {
-        guard !files.isEmpty else { return configured.automatic }
-        let names = files.map(\.names)
+        let names = files.map(\.names) + configured.supplied.map(\.hosts)
+        guard !names.isEmpty, !configured.automatic.isEmpty else { return configured.automatic }
         let covered = ServerNames(names)
         return configured.automatic.filter { together in
             CertificateJob.names(of: together).contains { name in
@@ -163,20 +166,37 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         }
     }
 
+    /// `isReusable`: Whether `previous` was made by the same settings.
     private static func load(
         _ configured: Listener.TLS,
         _ issued: IssuedCertificates,
-        previous: Snapshot?
+        previous: Snapshot?,
+        isReusable: Bool
     ) throws -> Snapshot {
         let changes = issued.changes
         var identities: [Identity] = []
         for files in configured.certificates { identities.append(try Identity(files)) }
         identities += issued.identities(for: self.automaticNames(configured, beside: identities[...]))
-        // Containers may bring the first name later.
+        var supplied: [String: (source: SuppliedCertificate, identity: Identity)] = [:]
+        var named: [Identity] = []
+        for source in configured.supplied {
+            let known = previous?.supplied[source.name]
+            let isKnown = known?.source.chain == source.chain && known?.source.key == source.key
+            guard var identity = isKnown ? known?.identity : Identity(source) else { continue }
+            supplied[source.name] = (source, identity)
+            if source.hosts.isEmpty {
+                identities.insert(identity, at: configured.certificates.count)
+            } else {
+                identity.names = source.hosts
+                named.append(identity)
+            }
+        }
+        // The first one is shown for all other names. Objects outside of the file may bring the first name later.
         if identities.isEmpty { identities += [issued.nameless].compactMap(\.self) }
+        identities += named
         let authorities = try configured.clientCertificates.map { try Identity.chain(of: $0.authorities) } ?? []
         let revocations = try configured.clientCertificates.flatMap { try RevocationLists($0, authorities) }
-        if var previous, previous.authorities == authorities, previous.identities.count == identities.count,
+        if var previous, isReusable, previous.authorities == authorities, previous.identities.count == identities.count,
             zip(previous.identities, identities).allSatisfy({ $0.isSame(as: $1) })
         {
             previous.changes = changes
@@ -192,6 +212,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         }
         return Snapshot(
             identities: identities,
+            supplied: supplied,
             authorities: authorities,
             anchors: TrustAnchors(authorities),
             revocations: revocations,

@@ -24,6 +24,8 @@ package enum TLSFileCheck {
                 return try self.faults(of: path, now: now, isStrict: false)
             case .revocations(let path, let authorities):
                 return try RevocationLists.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
+            case .suppliedCertificate(let supplied):
+                return self.problems(of: supplied, now: now)
             case .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .page, .users, .tokenKeys,
                 .passwordHash, .folder, .map:
                 return []
@@ -85,5 +87,18 @@ extension NIOSSLCertificate {
     /// What is wrong with the time at which it is used; nil within its validity.
     fileprivate func ageFault(_ path: String, at now: Int) -> TLSFault? {
         Identity.fault(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
+    }
+}
+
+extension TLSFileCheck {
+    private static func problems(of supplied: SuppliedCertificate, now: Int) -> [FileProblem] {
+        guard let identity = Identity(supplied), let leaf = identity.chain.first else {
+            return [FileProblem("is not used: it needs a certificate in PEM, and the key that belongs to it")]
+        }
+        let names = ServerNames([identity.names])
+        var texts = supplied.hosts.filter { !identity.names.contains($0) && names.index(for: $0) == nil }
+            .map { "is not for \($0), so that browsers refuse it there" }
+        if !leaf.isValid(at: now) { texts.append("has expired or is not valid yet; renew it") }
+        return texts.map { FileProblem($0, isWarning: true) }
     }
 }

@@ -28,7 +28,7 @@ struct LabelledKeys {
     }
 
     /// The keys as they would be read from a file, in which each label stands in the line of its number.
-    var tree: Tree { tree(of: .mapping(settings), at: []) }
+    var tree: Tree { Tree(.mapping(settings), locating: location) }
 
     /// The first label; nil without any.
     var firstLabel: String? { labels.first { !$0.name.isEmpty }?.name }
@@ -38,26 +38,6 @@ struct LabelledKeys {
         guard labels.indices.contains(location.line - 1) else { return nil }
         let name = labels[location.line - 1].name
         return name.isEmpty ? nil : name
-    }
-
-    private func tree(of setting: Setting, at path: [String]) -> Tree {
-        let value: Tree.Value
-        switch setting {
-        case .text(let text):
-            let plain = Tree.Value.plain(text)
-            // A label has a text even where that is empty.
-            value = plain.isEmpty ? .quoted(text) : plain
-        case .list(let elements):
-            value = .list(elements.map { tree(of: $0, at: path) })
-        case .mapping(let settings):
-            value = .mapping(
-                settings.entries.map { entry in
-                    let inner = tree(of: entry.value, at: path + [entry.key])
-                    return Tree.Entry(key: entry.key, keyLocation: inner.location, tree: inner)
-                }
-            )
-        }
-        return Tree(value: value, location: location(of: path))
     }
 
     /// A key's place is that of the label that has set it, or else of the first one below it.

@@ -40,6 +40,9 @@ struct AddedRoutes {
         }
     }
 
+    /// Routes of a listener, the added ones included.
+    private static let limit = 65_536
+
     private let first: [Route]
     /// The file's route for all requests that no other one takes.
     private let last: Route?
@@ -55,7 +58,7 @@ struct AddedRoutes {
         last = isRest ? listener.routes.last : nil
         first = listener.routes.dropLast(isRest ? 1 : 0)
         for route in first where route.match.hasOnlyPlace && route.schemeItLeadsTo == nil && !route.isNamedByMap {
-            taken.formUnion(Self.claims(of: route))
+            taken.formUnion(Self.claims(of: route.match, path: route.match.path))
         }
     }
 
@@ -68,9 +71,12 @@ struct AddedRoutes {
     }
 
     /// Adds a route of an object that is younger than those before it; gives why it, or a host of it, is left out.
-    mutating func add(_ route: Route, of origin: String) -> String? {
+    mutating func add(_ route: Route, of part: ConfigurationPart) -> String? {
         var (free, refusal) = ([Route.Host?](), String?.none)
-        for claim in Self.claims(of: route) {
+        var path = route.match.path
+        if case .regex(let expression) = path, let written = part.writtenPaths[expression] { path = .prefix(written) }
+        let origin = part.origin
+        for claim in Self.claims(of: route.match, path: path) {
             if let owner = owner(of: claim), owner != origin {
                 refusal = refusal ?? "\(claim.text) belongs to \(owner), which was there first; change one of them"
             } else {
@@ -81,14 +87,14 @@ struct AddedRoutes {
         let exact = free.filter { if case .exact? = $0 { true } else { false } }
         // A pattern must not come before other objects' exact hosts for the sake of another host of its route.
         let groups = [exact].filter { !$0.isEmpty } + free.filter { !exact.contains($0) }.map { [$0] }
-        guard first.count + added.count + groups.count < Listener.routeLimit else {
-            return "is left out: a listener has at most \(Listener.routeLimit) routes"
+        guard first.count + added.count + groups.count < Self.limit else {
+            return "is left out: a listener has at most \(Self.limit) routes"
         }
         for hosts in groups {
             var route = route
             route.match.hosts = hosts.compactMap(\.self)
             let host = Self.rank(hosts.first ?? nil, like: route.match.hostExpression)
-            let rank = Rank(host: host, path: Self.rank(route.match.path), number: added.count)
+            let rank = Rank(host: host, path: Self.rank(path), number: added.count)
             added.append((rank, route))
         }
         return refusal
@@ -101,10 +107,9 @@ struct AddedRoutes {
         return wider.contains(where: taken.contains) ? "the node's own configuration" : owners[claim]
     }
 
-    private static func claims(of route: Route) -> [Claim] {
-        let (hosts, path) = (route.match.hosts, route.match.path)
-        return (hosts.isEmpty ? [nil] : hosts.map(Optional.some)).map { host in
-            Claim(host: host, expression: route.match.hostExpression, path: path == .prefix("/") ? nil : path)
+    private static func claims(of match: Route.Match, path: Route.Path?) -> [Claim] {
+        (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
+            Claim(host: host, expression: match.hostExpression, path: path == .prefix("/") ? nil : path)
         }
     }
 

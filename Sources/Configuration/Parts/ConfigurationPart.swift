@@ -1,9 +1,89 @@
-/// What one object outside of the file, such as a container, adds to the configuration.
+/// What one object outside of the file, such as a container or an Ingress, adds to the configuration.
 package struct ConfigurationPart: Sendable, Equatable {
-    /// Where people look for it, such as `container shop-web-1`.
+    /// Where people look for it, such as `container shop-web-1`; no other object has the same.
     package var origin: String
     /// Seconds since 1970 when the object was made; of two parts that claim the same, the older one has it.
     package var created: Int
-    /// Sections as in the file: `pools` by name, and `listeners` by name with `routes` alone.
-    package var tree: Tree
+    private var sections: Sections
+    package var source = PartSource.docker
+    /// What the names of its pools end with; nil for the last word of its origin.
+    package var ownScope: String?
+    /// By the name of a pool that has no `backends`, the list that the source supplies for it.
+    package var lists: [String: String] = [:]
+    package var certificates: [SuppliedCertificate] = []
+    /// The hosts that certificates are ordered for, by a listener with `tls: auto`; nil for all that its routes name.
+    package var orderedHosts: [String]?
+    /// By an expression that was made of a path, that path: it says whose the route is, and how early it comes.
+    package var writtenPaths: [String: String] = [:]
+    /// Whether a client's requests to all its routes count in one limit.
+    package var sharesLimits = false
+    /// Whether the node's operator has written it: then it may name the proxies in front of listeners.
+    package var isOperators = false
+
+    /// What routes answer, with 503, that must not open since their rules cannot be applied.
+    package static let closedText = "The configuration of this site has an error.\n"
+
+    /// As in the file: `pools` by name, and `listeners` by name with `routes`.
+    private enum Sections: Equatable {
+        case tree(Tree)
+        /// Thousands of parts can have their equal values in common in this form.
+        case settings(Settings)
+    }
+
+    /// A part whose values know where they were written.
+    package init(origin: String, created: Int, tree: Tree) {
+        (self.origin, self.created, self.sections) = (origin, created, .tree(tree))
+    }
+
+    package init(origin: String, created: Int, settings: Settings) {
+        (self.origin, self.created, self.sections) = (origin, created, .settings(settings))
+    }
+
+    package var tree: Tree {
+        switch sections {
+        case .tree(let tree): tree
+        case .settings(let settings): Tree(.mapping(settings)) { _ in SourceLocation(line: 0, column: 1) }
+        }
+    }
+
+    /// What the names of its pools end with.
+    var scope: String {
+        ownScope ?? Names.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+    }
+}
+
+/// A kind of place besides the file that pools and routes come from; its text is the section that names it.
+package enum PartSource: String, Sendable, CaseIterable {
+    case docker, kubernetes
+}
+
+/// All that one source adds now.
+package struct SourceState: Sendable, Equatable {
+    package var parts: [ConfigurationPart]
+    /// What the source has left out, and what to do about each.
+    package var faults: [PartFault]
+    /// Why the source cannot tell of changes; nil while it can.
+    package var trouble: String?
+
+    package init(parts: [ConfigurationPart] = [], faults: [PartFault] = [], trouble: String? = nil) {
+        (self.parts, self.faults, self.trouble) = (parts, faults, trouble)
+    }
+}
+
+/// A certificate that an object outside of the file brings along.
+package struct SuppliedCertificate: Sendable, Hashable {
+    /// Where people look for it, such as `secret shop/web-tls`; no other certificate has the same.
+    package var name: String
+    /// PEM: the certificate, then those that lead to its authority.
+    package var chain: [UInt8]
+    /// PEM; never logged.
+    package var key: [UInt8]
+    /// The names for which it is shown, whatever it says itself: so nobody's certificate gets others' clients.
+    ///
+    /// Empty for the one that is shown for all other names.
+    package var hosts: [String]
+
+    package init(name: String, chain: [UInt8], key: [UInt8], hosts: [String]) {
+        (self.name, self.chain, self.key, self.hosts) = (name, chain, key, hosts)
+    }
 }

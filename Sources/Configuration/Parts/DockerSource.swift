@@ -9,21 +9,10 @@ package struct DockerSource: Sendable, Equatable {
 }
 
 extension DockerSource {
-    /// The listeners that a section names, before any of them is read.
-    ///
-    /// `all`: Those of the file, any of which may be meant by a name that none has; ``read(_:among:)`` reports that.
-    static func listeners(in field: Field?, among all: [String]) -> [String] {
-        guard let list = field?.entry("listener")?.value else { return [] }
-        let names = if case .list(let elements) = list { elements.map(\.value.scalar) } else { [list.scalar] }
-        return names.contains { $0.map(all.contains) != true } ? all : names.compactMap(\.self)
-    }
-
     /// `listeners`: Those of the file.
     static func read(_ field: Field, among listeners: [Listener]) -> Self? {
         guard let section = Section(field, keys: ["socket", "url", "listener"]) else { return nil }
-        let purpose = "which of the listeners gets the containers' routes"
-        let names = section.required("listener", purpose)?.list(of: "listeners", limit: listeners.count + 1) ?? []
-        var docker = Self(listeners: names.compactMap { readListener($0, among: listeners) })
+        var docker = Self(listeners: PartSource.docker.readListeners(section, among: listeners))
         if let path = section.readOptional("socket", { $0.absolutePath(of: "the engine's socket") }) {
             docker.engine = .unix(path)
         }
@@ -32,21 +21,6 @@ extension DockerSource {
         guard let engine = readEngine(url) else { return nil }
         docker.engine = engine
         return docker.listeners.isEmpty ? nil : docker
-    }
-
-    private static func readListener(_ field: Field, among listeners: [Listener]) -> String? {
-        guard let name = field.text(expecting: "the name of a listener") else { return nil }
-        guard let listener = listeners.first(where: { $0.name == name }) else {
-            let names = listeners.map(\.name)
-            let hint = field.report.hint(for: name, among: names, otherwise: "name one of those in listeners")
-            field.fail("no listener is named \(Shown.text(name))\(hint)")
-            return nil
-        }
-        guard listener.streams == nil, listener.sessions == nil else {
-            field.fail("containers have routes for HTTP alone; name a listener without protocol: tcp and udp")
-            return nil
-        }
-        return name
     }
 
     private static func readEngine(_ field: Field) -> Endpoint? {

@@ -4,6 +4,10 @@ struct PartContent: Sendable {
     var pools: [Pool] = []
     /// Each with the name of its listener; indices of the part's own pools begin with ``firstPool``.
     var routes: [(listener: String, route: Route)] = []
+    /// Those that can be used.
+    var certificates: [SuppliedCertificate] = []
+    /// By listener, the proxies in front of it.
+    var fronts: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
     var faults: [PartFault] = []
 
     /// Above the index of every pool of the file, which the listener's own settings may name.
@@ -30,14 +34,15 @@ struct PartContent: Sendable {
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
         let report = FaultReport(ofPart: part.origin)
-        let root = Field(value: part.tree.value, location: part.tree.location, path: "", report: report)
+        let tree = part.tree
+        let root = Field(value: tree.value, location: tree.location, path: "", report: report)
         var read: [(listener: String, route: Route, path: String)] = []
-        if let section = Section(root, keys: ["pools", "listeners"]) {
+        if tree.value != .mapping([]), let section = Section(root, keys: ["pools", "listeners"]) {
             let named = section.field("pools")?.named("pools", limit: Configuration.poolLimit) ?? []
-            pools = named.map { Pool.read($0, of: part.scope) }
+            pools = named.map { Pool.read($0, of: part.scope, supplied: part.lists[$0.name]) }
             let names = PoolNames(ofPart: named.map(\.name), first: Self.firstPool)
             for entry in section.field("listeners")?.named("listeners", limit: listeners.count + 1) ?? [] {
-                read += Self.routes(of: entry, pools: names, listeners: listeners, origin: part.origin)
+                read += readListener(entry, pools: names, listeners: listeners, of: part)
             }
         }
         report.check(regex: checkRegex, file: checkFile)
@@ -45,51 +50,59 @@ struct PartContent: Sendable {
         faults = (errors + report.warnings).prefix(Self.faultLimit).map { error in
             PartFault(origin: part.origin, path: error.path, message: error.message, isWarning: error.isWarning)
         }
+        for certificate in part.certificates {
+            let problems = checkFile(.suppliedCertificate(certificate))
+            if problems.allSatisfy(\.isWarning) { certificates.append(certificate) }
+            faults += problems.map {
+                PartFault(origin: part.origin, path: certificate.name, message: $0.message, isWarning: true)
+            }
+        }
         guard !errors.isEmpty else {
             routes = read.map { ($0.listener, $0.route) }
             return
         }
-        pools = []
+        (pools, fronts) = ([], [:])
         for (listener, route, path) in read {
             // What a route with wrong conditions is for cannot be known, and one without any would close other objects' sites.
             guard route.match != Route.Match(), !errors.contains(where: { $0.path.hasPrefix("\(path).match") }) else {
                 continue
             }
-            let answer = Route.FixedAnswer(status: 503, body: "The configuration of this site has an error.\n")
+            let answer = Route.FixedAnswer(status: 503, body: ConfigurationPart.closedText)
             routes.append((listener, Route(match: route.match, target: .respond(answer))))
         }
     }
 
-    private static func routes(
-        of entry: NamedField,
+    private mutating func readListener(
+        _ entry: NamedField,
         pools: PoolNames,
         listeners: OpenListeners,
-        origin: String
+        of part: ConfigurationPart
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
             entry.failName("this listener takes no routes from here; those that do are \(open)")
             return []
         }
+        if part.isOperators {
+            let section = Section(entry.field, keys: ["accept_proxy", "trusted_proxies"])
+            let ranges = { (key: String) in section?.field(key)?.addressRanges() ?? [] }
+            fronts[entry.name] = (ranges("accept_proxy"), ranges("trusted_proxies"))
+            return []
+        }
         let list = Section(entry.field, keys: ["routes"])?.required("routes", "what the listener leads to the pools")
         let fields = list?.list(of: "routes", limit: Listener.routeLimit) ?? []
         return fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
-            route.countedAs = "\(origin) \(index)"
+            route.countedAs = part.sharesLimits ? part.origin : "\(part.origin) \(index)"
             return (entry.name, route, field.path)
         }
     }
 }
 
 extension ConfigurationPart {
-    /// What the names of its pools end with: the last word of its origin.
-    var scope: String {
-        let word = origin.split(separator: " ").last.map(String.init) ?? ""
-        let scalars = word.unicodeScalars.prefix(Self.scopeLimit).map { scalar in
-            Names.isAlphanumeric(scalar) || "._-".unicodeScalars.contains(scalar) ? Character(scalar) : "-"
-        }
-        return String(scalars)
+    /// What would close its routes, on listeners that ask nothing of clients themselves.
+    package func errors(onListeners names: [String], checkRegex: (String) -> String?) -> [PartFault] {
+        let listeners = Dictionary(names.map { ($0, AccessKeys()) }) { first, _ in first }
+        return PartContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.faults.filter { !$0.isWarning }
     }
-
-    private static let scopeLimit = 64
 }

@@ -8,9 +8,13 @@ package struct PartMerger {
         var content: PartContent
     }
 
+    /// Pools of a node, the added ones included.
+    private static let poolLimit = 16_384
+
+    /// By origin.
     private var known: [String: Known] = [:]
     /// What the parts were read for.
-    private var listeners: PartContent.OpenListeners = [:]
+    private var listeners: [PartSource: PartContent.OpenListeners] = [:]
 
     /// Nothing has been read yet.
     package init() {}
@@ -23,7 +27,7 @@ package struct PartMerger {
     ///   - parts: All that there are; those that are missing are forgotten.
     ///   - file: The configuration as the file has it.
     ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid.
-    ///   - checkFile: Gives what is wrong with the hash of a password.
+    ///   - checkFile: Gives what is wrong with the hash of a password, or with a certificate.
     /// - Returns: The whole, and what is wrong with the parts.
     package mutating func join(
         _ parts: [ConfigurationPart],
@@ -31,54 +35,111 @@ package struct PartMerger {
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] }
     ) -> (configuration: Configuration, faults: [PartFault]) {
-        let open = file.listeners.filter { file.docker?.listeners.contains($0.name) == true }
-        let listeners = Dictionary(open.map { ($0.name, $0.access) }, uniquingKeysWith: { first, _ in first })
+        var listeners: [PartSource: PartContent.OpenListeners] = [:]
+        var routes: [String: AddedRoutes] = [:]
+        for source in PartSource.allCases {
+            for listener in file.listeners(of: source) {
+                listeners[source, default: [:]][listener.name] = listener.access
+                routes[listener.name] = AddedRoutes(to: listener)
+            }
+        }
         if listeners != self.listeners { known = [:] }
         self.listeners = listeners
-        guard !listeners.isEmpty else { return (file, []) }
-        let parts = parts.sorted { ($0.created, $0.origin) < ($1.created, $1.origin) }
-        var next: [String: Known] = [:]
-        var (configuration, faults) = (file, [PartFault]())
-        var names = Set(file.pools.map(\.name))
-        var routes = Dictionary(uniqueKeysWithValues: open.map { ($0.name, AddedRoutes(to: $0)) })
-        for part in parts {
+        var next = [String: Known](minimumCapacity: parts.count)
+        var whole = Whole(configuration: file, routes: routes, poolNames: Set(file.pools.map(\.name)))
+        let order = parts.indices.sorted {
+            (parts[$0].created, parts[$0].origin) < (parts[$1].created, parts[$1].origin)
+        }
+        for part in order.lazy.map({ parts[$0] }) {
+            guard let open = listeners[part.source] else { continue }
             let content =
                 known[part.origin].flatMap { $0.part == part ? $0.content : nil }
-                ?? PartContent(part, for: listeners, checkRegex: checkRegex, checkFile: checkFile)
+                ?? PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile)
             next[part.origin] = Known(part: part, content: content)
-            faults += content.faults
-            func leaveOut(_ message: String) {
-                faults.append(PartFault(origin: part.origin, path: "", message: message))
-            }
-            if let pool = content.pools.first(where: { names.contains($0.name) }) {
-                leaveOut("another one has the pool \(pool.name) already; give one of them another name")
-                continue
-            }
-            guard configuration.pools.count + content.pools.count <= Configuration.poolLimit else {
-                leaveOut("is left out: a node has at most \(Configuration.poolLimit) pools")
-                continue
-            }
-            let first = configuration.pools.count
-            for pool in content.pools {
-                names.insert(pool.name)
-                configuration.pools.append(pool)
-                configuration.pools[configuration.pools.count - 1].origin = part.origin
-            }
-            for (listener, route) in content.routes {
-                let route = route.renumbered { $0 < PartContent.firstPool ? $0 : $0 - PartContent.firstPool + first }
-                if let refusal = routes[listener]?.add(route, of: part.origin) { leaveOut(refusal) }
-            }
+            whole.add(content, of: part)
         }
         known = next
-        for index in configuration.listeners.indices {
-            guard let added = routes[configuration.listeners[index].name] else { continue }
-            configuration.listeners[index].routes = added.routes
-            if let problem = configuration.listeners[index].certifyRoutes() {
-                let origin = "listener \(configuration.listeners[index].name)"
-                faults.append(PartFault(origin: origin, path: "tls", message: problem, isWarning: true))
+        whole.finish()
+        return (whole.configuration, whole.faults)
+    }
+
+    /// A configuration to which parts are being added, the oldest first.
+    private struct Whole {
+        var configuration: Configuration
+        /// By listener.
+        var routes: [String: AddedRoutes]
+        var poolNames: Set<String>
+        var faults: [PartFault] = []
+        var certificates: [SuppliedCertificate] = []
+        /// The index of each of them, by name.
+        var certificateIndices: [String: Int] = [:]
+        /// Hosts of parts that say which of their hosts get certificates ordered, and those that do.
+        var hosts: (named: Set<Route.Host>, ordered: Set<Route.Host>) = ([], [])
+
+        mutating func add(_ content: PartContent, of part: ConfigurationPart) {
+            faults += content.faults
+            for certificate in content.certificates { add(certificate) }
+            var refusals: [String] = []
+            if let pool = content.pools.first(where: { poolNames.contains($0.name) }) {
+                refusals = ["another one has the pool \(pool.name) already; give one of them another name"]
+            } else if configuration.pools.count + content.pools.count > PartMerger.poolLimit {
+                refusals = ["is left out: a node has at most \(PartMerger.poolLimit) pools"]
+            } else {
+                refusals = addRoutes(content, of: part)
+            }
+            faults += refusals.map { PartFault(origin: part.origin, path: "", message: $0) }
+            for index in configuration.listeners.indices {
+                guard let fronts = content.fronts[configuration.listeners[index].name] else { continue }
+                configuration.listeners[index].acceptProxy += fronts.acceptProxy
+                configuration.listeners[index].trustedProxies += fronts.trustedProxies
             }
         }
-        return (configuration, faults)
+
+        /// Adds pools and routes; gives why some are left out.
+        private mutating func addRoutes(_ content: PartContent, of part: ConfigurationPart) -> [String] {
+            let first = configuration.pools.count
+            for var pool in content.pools {
+                poolNames.insert(pool.name)
+                pool.origin = part.origin
+                configuration.pools.append(pool)
+            }
+            var refusals: [String] = []
+            for (listener, route) in content.routes {
+                let route = route.renumbered { $0 < PartContent.firstPool ? $0 : $0 - PartContent.firstPool + first }
+                if let refusal = routes[listener]?.add(route, of: part), !refusals.contains(refusal) {
+                    refusals.append(refusal)
+                }
+                if part.orderedHosts != nil { hosts.named.formUnion(route.match.hosts) }
+            }
+            hosts.ordered.formUnion((part.orderedHosts ?? []).map(Route.Host.exact))
+            return refusals
+        }
+
+        /// Many objects may name one certificate, which is kept once with the hosts of all.
+        private mutating func add(_ certificate: SuppliedCertificate) {
+            if let index = certificateIndices[certificate.name] {
+                certificates[index].hosts += certificate.hosts
+            } else {
+                certificateIndices[certificate.name] = certificates.count
+                certificates.append(certificate)
+            }
+        }
+
+        /// Gives the listeners their routes and certificates.
+        mutating func finish() {
+            let supplied = configuration.kubernetes?.listeners ?? []
+            for index in configuration.listeners.indices {
+                let name = configuration.listeners[index].name
+                guard let added = routes.removeValue(forKey: name) else { continue }
+                let own = configuration.listeners[index].routes.flatMap(\.match.hosts)
+                let unordered = hosts.named.subtracting(hosts.ordered).subtracting(own)
+                configuration.listeners[index].routes = added.routes
+                if supplied.contains(name) { configuration.listeners[index].tls?.supplied = certificates }
+                if let problem = configuration.listeners[index].certifyRoutes(except: unordered) {
+                    faults.append(PartFault(origin: "listener \(name)", path: "tls", message: problem, isWarning: true))
+                }
+            }
+        }
     }
 }
 

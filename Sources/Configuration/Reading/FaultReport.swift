@@ -29,8 +29,8 @@ final class FaultReport {
     private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
     /// Names of the configuration's maps, which texts may name.
     var maps: [String] = []
-    /// Names of the listeners that also take routes from outside of the file.
-    var openListeners: [String] = []
+    /// By the name of a listener, who adds routes to it besides the file.
+    var openListeners: [String: Set<PartSource>] = [:]
     private var hints = 0
 
     /// A report without errors.

@@ -5,7 +5,11 @@ extension Pool {
     package static let backendLimit = 4_096
 
     /// Reads `backends`: backends, and lists of them that are elsewhere.
-    mutating func readBackends(_ section: Section) {
+    mutating func readBackends(_ section: Section, supplied: String?) {
+        if let supplied {
+            sources = [BackendSource(kind: .supplied(supplied), template: .template)]
+            return
+        }
         let purpose = "a pool needs at least one backend, such as 10.0.1.10:8000"
         guard let list = section.required("backends", purpose) else { return }
         var names: [String: String] = [:]
@@ -103,7 +107,7 @@ extension Pool.BackendSource.Kind {
     /// The SRV records' name, the file's path, or the URL.
     package var text: String {
         switch self {
-        case .services(let name): name
+        case .services(let name), .supplied(let name): name
         case .file(let path): path
         case .url(let list): list.url
         }

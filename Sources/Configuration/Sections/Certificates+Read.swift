@@ -162,9 +162,10 @@ extension Listener.TLS {
 
 extension Listener {
     /// Has certificates ordered for the hosts of all routes, where the file says so; gives what is wrong with that.
-    mutating func certifyRoutes() -> String? {
+    mutating func certifyRoutes(except unordered: Set<Route.Host>) -> String? {
         guard tls?.followsRoutes == true else { return nil }
-        let (names, limit) = (routes.flatMap(\.match.hosts).certifiable, TLS.automaticLimit)
+        let names = routes.flatMap(\.match.hosts).filter { !unordered.contains($0) }.certifiable
+        let limit = TLS.automaticLimit
         tls?.automatic = Array(names.prefix(limit))
         return names.count > limit
             ? "routes name \(names.count) hosts, and certificates are ordered for the first \(limit)" : nil

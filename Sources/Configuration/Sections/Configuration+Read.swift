@@ -9,12 +9,11 @@ extension Configuration {
         // Included files are part of the tree already.
         let keys = [
             "node", "cluster", "listeners", "pools", "health", "admin", "metrics", "drain", "log", "resolver",
-            "certificates", "traces", "maps", "docker", "include",
+            "certificates", "traces", "maps", "docker", "kubernetes", "include",
         ]
         guard let section = Section(root, keys: keys) else { return nil }
         root.report.maps = section.field("maps")?.names ?? []
-        let names = section.field("listeners")?.names ?? []
-        root.report.openListeners = DockerSource.listeners(in: section.field("docker"), among: names)
+        root.report.openListeners = PartSource.openListeners(in: section)
         var pools = readPools(section)
         let listeners = readListeners(section, pools: PoolNames(section.field("pools"), pools: pools))
         expectPools(section, for: listeners.map(\.listener))
@@ -67,6 +66,7 @@ extension Configuration {
             resolver: section.read("resolver", default: ResolverSettings(), ResolverSettings.read),
             traces: traces,
             docker: section.readOptional("docker") { DockerSource.read($0, among: listeners.map(\.listener)) },
+            kubernetes: section.readOptional("kubernetes") { .read($0, among: listeners.map(\.listener)) },
             maps: maps
         )
     }
@@ -78,8 +78,7 @@ extension Configuration {
     /// Reports that pools are missing, unless no listener leads to any.
     private static func expectPools(_ section: Section, for listeners: [Listener]) {
         let open = section.field.report.openListeners
-        if !listeners.isEmpty, listeners.allSatisfy({ $0.answersItself || open.contains($0.name) && $0.routes.isEmpty })
-        {
+        if !listeners.isEmpty, listeners.allSatisfy({ $0.answersItself || open[$0.name] != nil && $0.routes.isEmpty }) {
             return
         }
         _ = section.required("pools", "name at least one pool and its backends")

@@ -19,11 +19,11 @@ extension Listener {
         Sessions.refuse(section)
         if kind == "tcp" { return readStreams(entry.name, section, pools: pools) }
         let access = AccessKeys(section, pools: pools)
-        let isOpen = entry.field.report.openListeners.contains(entry.name)
-        let routes = readRoutes(section, pools: pools, access: access, isOpen: isOpen)
+        let sources = entry.field.report.openListeners[entry.name] ?? []
+        let routes = readRoutes(section, pools: pools, access: access, isOpen: !sources.isEmpty)
         let limits = section.read("limits", default: .defaults, Limits.read)
         let timeouts = section.read("timeouts", default: .defaults, Timeouts.read)
-        let tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.match.hosts), isOpen: isOpen) }
+        let tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.match.hosts), sources: sources) }
         let (socket, endpoint) = section.listeningPlace("where it listens, such as 0.0.0.0:8080")
         var listener = Listener(
             name: entry.name,

@@ -9,7 +9,8 @@ extension Pool {
     /// Reads an entry of `pools`; what is wrong with it is reported, its name stays known.
     ///
     /// `scope`: Whose pool it is, where that is not the file's: it becomes a part of the name.
-    static func read(_ entry: NamedField, of scope: String? = nil) -> Pool {
+    /// `list`: The name of the supplied list that it has in the place of `backends`.
+    static func read(_ entry: NamedField, of scope: String? = nil, supplied list: String? = nil) -> Pool {
         if !Names.isName(entry.name) {
             entry.failName("a pool's name must be \(Names.nameRule)")
         }
@@ -26,7 +27,7 @@ extension Pool {
                     + "remove it or change the algorithm"
             )
         }
-        pool.readBackends(section)
+        pool.readBackends(section, supplied: list)
         pool.healthCheck = section.readOptional("health_check", HealthCheck.read)
         if pool.healthCheck?.port != nil, let local = pool.backends.first(where: \.isUnixSocket) {
             section.field("health_check")?.fail("\(Shown.text(local.name)) has no other port; remove port")

@@ -8,8 +8,9 @@ extension Listener.TLS {
 
     /// Reads the `tls` of a listener.
     ///
-    /// `routed`: Hosts that its routes name. `isOpen`: Whether routes from outside of the file may name more.
-    static func read(_ field: Field, routed: [Route.Host], isOpen: Bool = false) -> Self? {
+    /// `routed`: Hosts that its routes name. `sources`: Those that add routes to it, which may name more.
+    static func read(_ field: Field, routed: [Route.Host], sources: Set<PartSource> = []) -> Self? {
+        let isOpen = !sources.isEmpty
         if field.isWord("auto") {
             let names = readAutomatic(field, routed: routed.certifiable, isOpen: isOpen)
             return Self(
@@ -31,7 +32,7 @@ extension Listener.TLS {
         let automatic = auto.map { readAutomatic($0, routed: routed.certifiable, isOpen: isOpen) } ?? []
         let followsRoutes = auto.map(Self.meansRoutes) ?? false
         let purpose = "a listener with tls needs at least one, such as {certificate: FILE, key: FILE}, or auto"
-        let needsFiles = automatic.isEmpty && !(followsRoutes && isOpen)
+        let needsFiles = automatic.isEmpty && !(followsRoutes && isOpen) && !sources.contains(.kubernetes)
         let files = needsFiles ? section.required("certificates", purpose) : section.field("certificates")
         let list = files?.list(of: "certificates", limit: certificateLimit)
         let minimum = section.read("minimum_version", default: TLSMinimum.version12, TLSMinimum.read)

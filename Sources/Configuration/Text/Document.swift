@@ -26,6 +26,15 @@ package struct Document: Sendable {
 
     package init(value: Value, line: Int) { (self.value, self.line) = (value, line) }
 
+    /// The text of a string, a number or a word; nil for anything else.
+    package var text: String? { if case .text(let text) = value { text } else { nil } }
+
+    /// The value of a key of a mapping; nil for anything else.
+    package subscript(key: String) -> Document? {
+        guard case .mapping(let entries) = value else { return nil }
+        return entries.first { $0.key == key }?.document
+    }
+
     /// Reads a file; nil for one that says nothing.
     ///
     /// - Throws: Why it is no single document of YAML or JSON.

@@ -44,3 +44,25 @@ package struct Tree: Sendable, Equatable {
         package var tree: Tree
     }
 }
+
+extension Tree {
+    /// A value as it would be read from a file; `location`: Says where the value at a path of keys stands.
+    init(_ setting: Setting, at path: [String] = [], locating location: ([String]) -> SourceLocation) {
+        switch setting {
+        case .text(let text):
+            let plain = Value.plain(text)
+            // It is a text even where that is empty.
+            value = plain.isEmpty ? .quoted(text) : plain
+        case .list(let elements):
+            value = .list(elements.map { Tree($0, at: path, locating: location) })
+        case .mapping(let settings):
+            value = .mapping(
+                settings.entries.map { entry in
+                    let inner = Tree(entry.value, at: path + [entry.key], locating: location)
+                    return Entry(key: entry.key, keyLocation: inner.location, tree: inner)
+                }
+            )
+        }
+        self.location = location(path)
+    }
+}

@@ -11,15 +11,6 @@ package typealias EngineRequest =
 
 /// Follows the containers of an engine that speaks Docker's API, and tells what their labels add to the configuration.
 package struct ContainerWatch: Sendable {
-    /// What the containers' labels say, as of the last list.
-    package struct State: Sendable, Equatable {
-        package var parts: [ConfigurationPart] = []
-        /// Labels that are left out, and what to do about each.
-        package var faults: [PartFault] = []
-        /// Why there is no newer list of containers; nil while there is one.
-        package var trouble: String?
-    }
-
     /// How long the engine may take for a whole answer.
     private static let timeout = Duration.seconds(10)
     /// How long events are listened to before the containers are listed in any case: a connection may end unnoticed.
@@ -69,13 +60,13 @@ package struct ContainerWatch: Sendable {
     /// Each state that differs from the one before, until nobody listens any more; who is slow gets the newest alone.
     ///
     /// The first one comes when the engine has answered, or when it is known why it does not.
-    package var states: AsyncStream<State> {
-        let (states, teller) = AsyncStream.makeStream(of: State.self, bufferingPolicy: .bufferingNewest(1))
+    package var states: AsyncStream<SourceState> {
+        let (states, teller) = AsyncStream.makeStream(of: SourceState.self, bufferingPolicy: .bufferingNewest(1))
         let task = Task {
-            var state: State?
+            var state: SourceState?
             var growth = 1
             var delay: String?
-            func tell(_ next: State) {
+            func tell(_ next: SourceState) {
                 if next != state { teller.yield(next) }
                 state = next
             }
@@ -87,7 +78,7 @@ package struct ContainerWatch: Sendable {
                 case .late(let reason): (trouble, delay) = (reason, reason)
                 }
                 if let trouble {
-                    var next = state ?? State()
+                    var next = state ?? SourceState()
                     next.trouble = trouble
                     tell(next)
                 }
@@ -111,7 +102,7 @@ package struct ContainerWatch: Sendable {
     /// Tells the containers' labels, and again after each burst of events, until the engine tells no more.
     ///
     /// `delay`: Why changes were seen late before.
-    private func follow(_ delay: String?, _ tell: (State) -> Void) async -> End {
+    private func follow(_ delay: String?, _ tell: (SourceState) -> Void) async -> End {
         // An engine refuses versions of its API that are too old, and those that it does not know yet.
         let ping = await self.ask("/_ping", Self.timeout, nil)
         guard case .answer(200, _, _) = ping else { return .broken(ping.fault(of: "/_ping")) }
@@ -137,7 +128,7 @@ package struct ContainerWatch: Sendable {
                 return .broken("answers GET \(path) with no list of containers")
             }
             let (parts, faults) = self.reader.parts(of: containers)
-            tell(State(parts: parts, faults: faults, trouble: delay))
+            tell(SourceState(parts: parts, faults: faults, trouble: delay))
         }
         // The request for events may go on for a minute.
         guard !Task.isCancelled, case .answer(let status, _, _) = await events.value, status != 200 else {

@@ -73,6 +73,8 @@ struct Composition: Sendable {
             return PoolEntry.entries(of: records, service: name, template: source.template)
         case .file(let path):
             return (lists.files[path]?.held.values ?? []).map { PoolEntry($0.backend(source.template)) }
+        case .supplied(let name):
+            return (lists.supplied[name] ?? []).map { PoolEntry($0.backend(source.template)) }
         case .url(let list):
             let values = lists.remote[RemotePlace(pool: pool, name: list.name)]?.held.values ?? []
             return values.map { value in

@@ -9,6 +9,8 @@ struct KnownLists: Sendable {
     var services: WatchedLists<String, ServiceRecord>
     var files: WatchedLists<String, ListedBackend>
     var remote: WatchedLists<RemotePlace, ListedBackend>
+    /// What the sources of pools have supplied, by the lists' names.
+    var supplied: [String: [ListedBackend]] = [:]
     /// The family that answers, for hosts with addresses of both families and several of one.
     var families: WatchedLists<Endpoint, AddressFamily>
 

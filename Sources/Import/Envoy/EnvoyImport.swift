@@ -1,16 +1,8 @@
 import ApusConfiguration
 
 extension Document {
-    /// The value of a key of a mapping; nil for anything else.
-    subscript(key: String) -> Document? {
-        guard case .mapping(let entries) = value else { return nil }
-        return entries.first { $0.key == key }?.document
-    }
-
     /// The value at a path of keys.
     subscript(path: String...) -> Document? { path.reduce(Optional(self)) { $0?[$1] } }
-    /// The text of a string, a number or a word; nil for anything else.
-    var text: String? { if case .text(let text) = value { text } else { nil } }
     /// The elements of a list; any other value is its own only element.
     var elements: [Document] { if case .list(let elements) = value { elements } else { [self] } }
     /// The entries of a mapping; none for anything else.

@@ -30,9 +30,9 @@ struct CheckCommand: AsyncParsableCommand {
             if let user { Console.printError("apus: checked with the rights of \(user.name), as the service runs") }
             throw error
         }
-        // A configuration elsewhere may be written for another host, which has other containers.
+        // A configuration elsewhere may be written for another host, which has other containers and Ingresses.
         if file.isPackaged {
-            for fault in await Node.containerFaults(for: configuration) { Console.printError(fault) }
+            for fault in await Node.sourceFaults(for: configuration) { Console.printError(fault) }
         }
         Console.print("\(file.path): OK")
     }

@@ -11,6 +11,9 @@ struct ImportCommand: ParsableCommand {
         discussion: """
             Prints the configuration, and on standard error each directive that it has not, with what to do instead: \
             apus import /etc/nginx/nginx.conf >apus.yaml
+
+            apus import ingress PATH... tells what the Ingresses in manifests or folders of them would lose: \
+            kubectl get ingress --all-namespaces --output yaml | apus import ingress -
             """
     )
 
@@ -21,6 +24,10 @@ struct ImportCommand: ParsableCommand {
     var product: Product?
 
     func run() throws {
+        // A file of that name is read as it always was.
+        if files.first == "ingress", product == nil, !IngressImport.isFile("ingress") {
+            return try IngressImport.run(Array(files.dropFirst()))
+        }
         // Relative names of files in them belong to the folder of the first.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }
         let importer = Importer(surroundings: HostSurroundings(), checkRegex: Node.validateRegularExpression)

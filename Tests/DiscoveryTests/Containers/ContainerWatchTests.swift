@@ -5,7 +5,7 @@ import Testing
 
 /// What a node hears of an engine's containers.
 @Suite(.timeLimit(.minutes(3))) struct ContainerWatchTests {
-    private typealias State = ContainerWatch.State
+    private typealias State = SourceState
 
     /// A container with a route for a host of its name.
     private static func element(_ name: String, status: String = "Up 3 minutes") -> String {

@@ -55,7 +55,9 @@ struct PageExampleTests {
 
     /// Where the program's name is among words; a container may have it, too.
     private static func program(in words: [String]) -> Int? {
-        words.lastIndex(of: "apus") ?? (words.first?.hasSuffix("/apus") == true ? 0 : nil)
+        // There it is the name of a release.
+        guard words.first != "helm" else { return nil }
+        return words.lastIndex(of: "apus") ?? (words.first?.hasSuffix("/apus") == true ? 0 : nil)
     }
 
     /// Those that run the program.

@@ -1,0 +1,115 @@
+import Base
+
+/// The `kubernetes` section: an API server whose Ingresses add pools, routes and certificates.
+package struct KubernetesSource: Sendable, Equatable {
+    /// Where Kubernetes puts the token, the authority and the namespace of a pod's service account.
+    package static let accountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+    /// The listeners that get the routes of all Ingresses.
+    package var listeners: [String]
+    /// The server's URL without a path; nil, the default, for the one that a pod's environment names.
+    package var server: String?
+    /// Read for each request, since tokens are renewed.
+    package var tokenFile = accountFolder + "/token"
+    /// PEM file of the authorities that sign the server's certificate.
+    package var authorities = accountFolder + "/ca.crt"
+    /// The class that Ingresses name by the old annotation, or where no IngressClass has that name.
+    package var className = "nginx"
+    /// `spec.controller` of the IngressClasses that are served.
+    package var controller = "k8s.io/ingress-nginx"
+    /// Whether Ingresses that name no class are served; default false, as in ingress-nginx.
+    package var servesClassless = false
+    /// A selector of labels for the namespaces that are served; nil, the default, for all.
+    package var namespaceSelector: String?
+    /// Whether a host belongs to the namespace of its oldest Ingress alone; default false, as in ingress-nginx.
+    package var hasExclusiveHosts = false
+    /// Hosts outside of their own namespace that Ingresses may have this node connect to; default none.
+    package var externalHosts: [Route.Host] = []
+    /// `NAMESPACE/NAME` of a ConfigMap with the keys of ingress-nginx.
+    package var configMap: String?
+    /// `NAMESPACE/NAME` of the Secret whose certificate is shown for names without one.
+    package var defaultCertificate: String?
+    /// `NAMESPACE/NAME` of the Service whose addresses are written to the status of Ingresses.
+    package var publishedService: String?
+    /// Addresses or host names that are written there in its place.
+    package var publishedAddresses: [String] = []
+
+    package init(listeners: [String]) { self.listeners = listeners }
+
+    /// Whether ``externalHosts`` has a host.
+    package func allows(_ host: String) -> Bool {
+        externalHosts.contains { pattern in
+            switch pattern {
+            case .exact(let name): name == host
+            case .wildcard(let suffix): host.hasSuffix("." + suffix)
+            }
+        }
+    }
+}
+
+extension KubernetesSource {
+    private static let listLimit = 256
+
+    /// `listeners`: Those of the file.
+    static func read(_ field: Field, among listeners: [Listener]) -> Self? {
+        let keys = [
+            "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",
+            "exclusive_hosts", "external_hosts", "config_map", "default_certificate", "publish_service",
+            "publish_address",
+        ]
+        guard let section = Section(field, keys: keys) else { return nil }
+        var source = Self(listeners: PartSource.kubernetes.readListeners(section, among: listeners))
+        source.server = section.readOptional("server", readServer)
+        source.tokenFile = section.read("token_file", default: source.tokenFile) { $0.absolutePath(of: "a file") }
+        source.authorities = section.read("ca", default: source.authorities) { $0.authorities() }
+        source.className = section.read("class", default: source.className) { $0.name() }
+        source.controller = section.read("controller", default: source.controller) { $0.text() }
+        source.servesClassless = section.read("without_class", default: false) { $0.boolean() }
+        source.namespaceSelector = section.readOptional("namespace_selector") {
+            $0.text(expecting: "a selector of labels such as team=shop")
+        }
+        source.hasExclusiveHosts = section.read("exclusive_hosts", default: false) { $0.boolean() }
+        source.externalHosts =
+            section.field("external_hosts")?.list(of: "hosts", limit: listLimit).compactMap(Route.Host.read) ?? []
+        source.configMap = section.readOptional("config_map", readObject)
+        source.defaultCertificate = section.readOptional("default_certificate", readObject)
+        source.publishedService = section.readOptional("publish_service", readObject)
+        if let addresses = section.field("publish_address") {
+            section.field("publish_service")?.fail("publish_service and publish_address exclude each other; keep one")
+            source.publishedAddresses = addresses.list(of: "addresses", limit: listLimit).compactMap(readAddress)
+        }
+        return source.listeners.isEmpty ? nil : source
+    }
+
+    private static func readServer(_ field: Field) -> String? {
+        guard let url = field.webURL(expecting: "the URL of an API server, such as https://10.0.0.1:6443") else {
+            return nil
+        }
+        guard url.isSecure, url.target.isEmpty || url.target == "/" else {
+            field.fail("must begin with https:// and have no path, since Secrets come from there")
+            return nil
+        }
+        return url.origin
+    }
+
+    private static func readObject(_ field: Field) -> String? {
+        let expected = "a namespace and a name, such as apus/apus"
+        guard let text = field.text(expecting: expected) else { return nil }
+        let names = text.split(separator: "/", omittingEmptySubsequences: false)
+        guard names.count == 2, names.allSatisfy({ Names.isDomain(String($0)) }) else {
+            field.failExpecting(expected)
+            return nil
+        }
+        return text
+    }
+
+    private static func readAddress(_ field: Field) -> String? {
+        let expected = "an IP address or a host name, without a port"
+        guard let text = field.text(expecting: expected) else { return nil }
+        guard IPAddress(text) != nil || Names.isDomain(text) else {
+            field.failExpecting(expected)
+            return nil
+        }
+        return text.lowercased()
+    }
+}

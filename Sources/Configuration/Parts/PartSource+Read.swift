@@ -1,0 +1,54 @@
+extension PartSource {
+    /// What its objects are called.
+    package var objects: String {
+        switch self {
+        case .docker: "containers"
+        case .kubernetes: "Ingresses"
+        }
+    }
+
+    /// By listener, the sources whose sections name it; known before any listener is read.
+    static func openListeners(in file: Section) -> [String: Set<PartSource>] {
+        let all = file.field("listeners")?.names ?? []
+        var open: [String: Set<PartSource>] = [:]
+        for source in allCases {
+            guard let list = file.field(source.rawValue)?.entry("listener")?.value else { continue }
+            let names = if case .list(let elements) = list { elements.map(\.value.scalar) } else { [list.scalar] }
+            // Any of them may be meant by a name that none has, which is reported later.
+            let meant = names.contains { $0.map(all.contains) != true } ? all : names.compactMap(\.self)
+            for name in meant { open[name, default: []].insert(source) }
+        }
+        return open
+    }
+
+    /// Reads `listener` of its section; `listeners`: Those of the file.
+    func readListeners(_ section: Section, among listeners: [Listener]) -> [String] {
+        let list = section.required("listener", "which of the listeners gets the \(objects)' routes")
+        return (list?.list(of: "listeners", limit: listeners.count + 1) ?? []).compactMap { field in
+            guard let name = field.text(expecting: "the name of a listener") else { return nil }
+            guard let listener = listeners.first(where: { $0.name == name }) else {
+                let names = listeners.map(\.name)
+                let hint = field.report.hint(for: name, among: names, otherwise: "name one of those in listeners")
+                field.fail("no listener is named \(Shown.text(name))\(hint)")
+                return nil
+            }
+            guard listener.streams == nil, listener.sessions == nil else {
+                field.fail("\(objects) have routes for HTTP alone; name a listener without protocol: tcp and udp")
+                return nil
+            }
+            return name
+        }
+    }
+}
+
+extension Configuration {
+    /// The listeners that a source may add routes to.
+    package func listeners(of source: PartSource) -> [Listener] {
+        let names: [String]? =
+            switch source {
+            case .docker: docker?.listeners
+            case .kubernetes: kubernetes?.listeners
+            }
+        return listeners.filter { names?.contains($0.name) == true }
+    }
+}

@@ -1,0 +1,235 @@
+package import ApusConfiguration
+import Synchronization
+
+/// Has a node serve the Ingresses of an API server: it follows the objects, translates them, and reports back.
+package final class IngressController: Sendable {
+    /// What the controller needs of its node.
+    package struct Node: Sendable {
+        /// The configuration in force, as the file has it.
+        package var file: @Sendable () -> Configuration
+        /// Replaces lists of backends, by name; nil forgets one.
+        package var supply: @Sendable ([String: [ListedBackend]?]) -> Void
+        /// Puts routes, pools and certificates in force; false where that has to be tried again.
+        package var apply: @Sendable (SourceState) async -> Bool
+        /// All that is wrong with what is in force.
+        package var faults: @Sendable () -> [PartFault]
+        /// Asks one member of the cluster, or all, and returns the answers by their names; nil where none may be asked.
+        package var ask: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
+        /// Its own name among them.
+        package var name: String
+
+        package init(
+            name: String,
+            file: @escaping @Sendable () -> Configuration,
+            supply: @escaping @Sendable ([String: [ListedBackend]?]) -> Void,
+            apply: @escaping @Sendable (SourceState) async -> Bool,
+            faults: @escaping @Sendable () -> [PartFault]
+        ) {
+            (self.name, self.file, self.supply, self.apply, self.faults) = (name, file, supply, apply, faults)
+        }
+    }
+
+    private struct State {
+        /// By the key of a Service, its ports that pools need.
+        var ports: [String: Set<ServicePort>] = [:]
+        /// Keys of the Ingresses that are served; nil until all objects are in force for the first time.
+        var served: [String]?
+        /// Why a status or an event was last not written, and until when that is said.
+        var writeTrouble: (text: String, until: ContinuousClock.Instant)?
+    }
+
+    /// Between two looks at what has changed.
+    private static let interval = Duration.milliseconds(50)
+    /// A change of routes is followed by a pause of so many times the time that it took, in which further ones gather.
+    private static let pauseFactor = 19
+    private static let pauseMax = Duration.seconds(10)
+
+    private let source: KubernetesSource
+    private let server: APIServer
+    private let checkRegex: @Sendable (String) -> String?
+    private let store = ObjectStore()
+    private let watches: [any KindWatch]
+    private let kinds: [String]
+    private let state = Mutex(State())
+
+    /// `checkRegex`: Gives what is wrong with a PCRE2 expression.
+    package init(_ source: KubernetesSource, server: APIServer, checkRegex: @escaping @Sendable (String) -> String?) {
+        (self.source, self.server, self.checkRegex) = (source, server, checkRegex)
+        watches = source.watches(into: store)
+        kinds = watches.map(\.name)
+    }
+
+    /// Whether the objects are in force, so that the node knows what to answer; and in words how it came by them.
+    package var readiness: (isReady: Bool, detail: String) {
+        let trouble = store.trouble.map { "the API server \($0)" }
+        guard state.withLock({ $0.served != nil }) else { return (false, trouble ?? "reading the objects") }
+        return (true, trouble.map { "as last known; \($0)" } ?? "up to date")
+    }
+
+    /// What all objects add now, for a check.
+    package func look(for file: Configuration) async -> SourceState {
+        do throws(APIFailure) {
+            for watch in watches { _ = try await watch.list(from: server) }
+        } catch {
+            return SourceState(trouble: "the API server \(error.text)")
+        }
+        var translator = IngressTranslator(source, checkRegex: checkRegex)
+        return translator.translate(store.objects, for: IngressSite.Listener.all(of: file)).state
+    }
+
+    /// Works until it is cancelled.
+    package func run(for node: Node) async {
+        // Requests to the server end by their timeouts alone, for which the node's end does not wait.
+        let requests = watches.map { watch in Task { await watch.follow(self.server) } } + [Task { await report(node) }]
+        defer { for task in requests { task.cancel() } }
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask { await self.translate(for: node) }
+            group.addTask { await self.copyFromMembers(node) }
+            while await Self.pause(Self.interval) { self.supplyChanges(to: node) }
+        }
+    }
+
+    /// False when the task is cancelled.
+    private static func pause(_ time: Duration) async -> Bool { (try? await Task.sleep(for: time)) != nil }
+
+    // MARK: Routes
+
+    private func translate(for node: Node) async {
+        var translator = IngressTranslator(source, checkRegex: checkRegex)
+        var applied: (state: SourceState, listeners: [IngressSite.Listener])?
+        var pause = Self.interval
+        while await Self.pause(pause) {
+            pause = Self.interval
+            guard store.knows(kinds) else { continue }
+            let (listeners, trouble) = (IngressSite.Listener.all(of: node.file()), self.trouble)
+            let isChanged = store.change { objects in
+                defer { objects.needsTranslation = false }
+                return objects.needsTranslation
+            }
+            guard isChanged || applied?.listeners != listeners || applied?.state.trouble != trouble else { continue }
+            let began = ContinuousClock.now
+            var outcome = translator.translate(store.objects, for: listeners)
+            outcome.state.trouble = trouble
+            // New pools find their backends there, and old ones keep theirs until they are gone.
+            need(outcome.ports, forgettingOthers: false, node)
+            if outcome.state == applied?.state ? true : await node.apply(outcome.state) {
+                let isFirst = state.withLock { state in
+                    defer { state.served = outcome.served }
+                    return state.served == nil
+                }
+                need(outcome.ports, forgettingOthers: true, node)
+                applied = (outcome.state, listeners)
+                if !isFirst { pause = min(max(pause, (.now - began) * Self.pauseFactor), Self.pauseMax) }
+            } else {
+                (applied, pause) = (nil, .seconds(1))
+            }
+        }
+    }
+
+    private var trouble: String? {
+        if let trouble = store.trouble { return "the API server \(trouble); all stays as it was last known" }
+        guard let (text, until) = state.withLock({ $0.writeTrouble }), until > .now else { return nil }
+        return "the API server \(text); statuses or events are not written"
+    }
+
+    // MARK: Backends
+
+    /// Supplies the lists of ports that are new.
+    private func need(_ ports: Set<ServicePort>, forgettingOthers: Bool, _ node: Node) {
+        state.withLock { state in
+            var lists: [String: [ListedBackend]?] = [:]
+            let objects = store.objects
+            for port in ports where state.ports[port.service]?.contains(port) != true {
+                state.ports[port.service, default: []].insert(port)
+                lists[port.name] = port.backends(in: objects, by: source)
+            }
+            for port in forgettingOthers ? state.ports.values.joined().filter({ !ports.contains($0) }) : [] {
+                state.ports[port.service]?.remove(port)
+                if state.ports[port.service]?.isEmpty == true { state.ports[port.service] = nil }
+                lists[port.name] = .some(nil)
+            }
+            if !lists.isEmpty { node.supply(lists) }
+        }
+    }
+
+    /// Supplies the lists of the Services whose endpoints have changed; it costs nothing for all others.
+    private func supplyChanges(to node: Node) {
+        // Under the lock, so that no older list overtakes a newer one.
+        state.withLock { state in
+            let lists = store.change { [ports = state.ports] objects in
+                defer { objects.changedServices = [] }
+                let changed = objects.changedServices.flatMap { ports[$0] ?? [] }
+                return changed.map { ($0.name, Optional($0.backends(in: objects, by: source))) }
+            }
+            if !lists.isEmpty { node.supply(Dictionary(lists) { $1 }) }
+        }
+    }
+
+    // MARK: Reports
+
+    private func report(_ node: Node) async {
+        var reporter = IngressReporter(source)
+        while await Self.pause(.seconds(1)) {
+            guard store.isLive(kinds), let served = state.withLock({ $0.served }) else { continue }
+            let due = reporter.due(served: served, faults: node.faults(), in: store.objects)
+            guard !due.isEmpty else { continue }
+            // Of the members that hear from the server, the first by name writes; two writers in a split do no harm.
+            guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
+                _ = await Self.pause(.seconds(4))
+                continue
+            }
+            for report in due.prefix(500) where !Task.isCancelled {
+                guard let failure = await reporter.send(report, to: server) else { continue }
+                state.withLock { $0.writeTrouble = (failure.text, .now + IngressReporter.retryInterval * 2) }
+                break
+            }
+        }
+    }
+}
+
+// MARK: Members
+
+extension IngressController {
+    /// How well a member knows the objects.
+    private enum Knowledge: UInt8 {
+        /// As they were when it last heard of them.
+        case old = 1
+        case live = 2
+    }
+
+    /// How questions to members begin; the kind and the last key that is known follow, or nothing.
+    private static let question = "kubernetes 1"
+
+    /// Answers a member's question; nil for other questions, and while this node knows nothing.
+    package func answer(_ question: [UInt8]) -> [UInt8]? {
+        guard question.starts(with: Self.question.utf8), store.knows(kinds) else { return nil }
+        let words = String(decoding: question.dropFirst(Self.question.utf8.count), as: UTF8.self).split(separator: " ")
+        guard let kind = words.first else { return [(store.isLive(kinds) ? Knowledge.live : .old).rawValue] }
+        return watches.first { $0.name == kind }?.page(after: words.dropFirst().joined())
+    }
+
+    private func members(_ node: Node) async -> [String: Knowledge] {
+        await node.ask?(Array(Self.question.utf8), nil).compactMapValues { $0.first.flatMap(Knowledge.init) } ?? [:]
+    }
+
+    /// Gets all objects from a member while the server does not tell them: at the start, and where only this node is cut off.
+    private func copyFromMembers(_ node: Node) async {
+        guard let ask = node.ask else { return }
+        // A server that is silent has a few seconds at the start.
+        let patience = ContinuousClock.now + .seconds(3)
+        while await Self.pause(store.knows(kinds) ? .seconds(10) : .milliseconds(500)) {
+            let isKnown = store.knows(kinds)
+            guard !store.isLive(kinds), store.trouble != nil || !isKnown && .now > patience else { continue }
+            let useful = await members(node).filter { !isKnown || $0.value == .live }
+            guard let member = useful.shuffled().max(by: { $0.value.rawValue < $1.value.rawValue })?.key else {
+                continue
+            }
+            for watch in watches {
+                let isCopied = await watch.copy {
+                    await ask(Array("\(Self.question) \(watch.name) \($0)".utf8), member)[member]
+                }
+                if !isCopied { break }
+            }
+        }
+    }
+}

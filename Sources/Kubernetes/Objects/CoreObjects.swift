@@ -1,0 +1,125 @@
+import Base
+
+/// A Service of Kubernetes.
+struct ServiceObject: APIObject {
+    static let resource = (group: "api/v1", name: "services")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.services }
+
+    var metadata: ObjectMetadata
+    var spec: Spec
+    var status: LoadBalancerStatus?
+
+    struct Spec: Codable, Equatable {
+        var type: String?
+        var ports: [NamedPort]?
+        var clusterIP: String?
+        var externalIPs: [String]?
+        var externalName: String?
+        var ipFamilies: [String]?
+    }
+
+    /// The host that it stands for, in the place of pods; nil for other kinds of Services.
+    var externalHost: String? {
+        guard spec.type == "ExternalName", let name = spec.externalName?.lowercased() else { return nil }
+        return name.hasSuffix(".") ? String(name.dropLast()) : name
+    }
+
+    func port(_ wanted: Ingress.Port) -> NamedPort? {
+        spec.ports?.first { $0.isTCP && (wanted.name == nil ? $0.port == wanted.number : $0.name == wanted.name) }
+    }
+
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        if let key = (new ?? old)?.metadata.key { objects.changedServices.insert(key) }
+        if old?.spec != new?.spec { objects.needsTranslation = true }
+    }
+}
+
+/// A port of a Service or of an EndpointSlice, which have the name in common.
+struct NamedPort: Codable, Equatable {
+    var name: String?
+    var port: Int?
+    var `protocol`: String?
+
+    var isTCP: Bool { self.protocol ?? "TCP" == "TCP" }
+}
+
+struct EndpointSlice: APIObject {
+    static let resource = (group: "apis/discovery.k8s.io/v1", name: "endpointslices")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.slices }
+
+    var metadata: ObjectMetadata
+    var addressType: String
+    var ports: [NamedPort]?
+    var endpoints: [Endpoint]?
+
+    struct Endpoint: Codable, Equatable {
+        var addresses: [String]
+        var conditions: Conditions?
+        var zone: String?
+        var hints: Hints?
+    }
+
+    struct Conditions: Codable, Equatable {
+        var ready: Bool?
+        var serving: Bool?
+        var terminating: Bool?
+    }
+
+    struct Hints: Codable, Equatable { var forZones: [Zone]? }
+    struct Zone: Codable, Equatable { var name: String }
+
+    /// The key of its Service.
+    private var service: String? {
+        metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
+    }
+
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        if let old, let service = old.service {
+            objects.slicesOfServices[service]?.remove(old.metadata.key)
+            if objects.slicesOfServices[service]?.isEmpty == true { objects.slicesOfServices[service] = nil }
+            objects.changedServices.insert(service)
+        }
+        if let new, let service = new.service {
+            objects.slicesOfServices[service, default: []].insert(new.metadata.key)
+            objects.changedServices.insert(service)
+        }
+    }
+}
+
+struct Secret: APIObject {
+    static let resource = (group: "api/v1", name: "secrets")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.secrets }
+
+    var metadata: ObjectMetadata
+    /// In Base64: only certificates, their keys, and hashes of passwords. Other secrets do not stay in a node's memory.
+    private var data: [String: String]?
+
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
+        data = try fields.decodeIfPresent([String: String].self, forKey: .data)?.filter { key, value in
+            if ["tls.crt", "tls.key", "auth"].contains(key) { return true }
+            guard value.utf8.count <= 256, let bytes = Base64.decode(Array(value.utf8)) else { return false }
+            return bytes.starts(with: "$".utf8) || bytes.starts(with: "{SHA}".utf8)
+        }
+    }
+
+    var keys: [String] { data?.keys.sorted() ?? [] }
+
+    subscript(key: String) -> [UInt8]? { data?[key].flatMap { Base64.decode(Array($0.utf8)) } }
+}
+
+struct ConfigMap: APIObject {
+    static let resource = (group: "api/v1", name: "configmaps")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.configMaps }
+
+    var metadata: ObjectMetadata
+    var data: [String: String]?
+}
+
+struct Namespace: APIObject {
+    static let resource = (group: "api/v1", name: "namespaces")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.namespaces }
+
+    var metadata: ObjectMetadata
+}

@@ -1,0 +1,83 @@
+struct Ingress: APIObject {
+    static let resource = (group: "apis/networking.k8s.io/v1", name: "ingresses")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.ingresses }
+
+    var metadata: ObjectMetadata
+    var spec: Spec
+    var status: LoadBalancerStatus?
+
+    struct Spec: Codable, Equatable {
+        var ingressClassName: String?
+        var defaultBackend: Backend?
+        var tls: [TLS]?
+        var rules: [Rule]?
+    }
+
+    struct TLS: Codable, Equatable {
+        var hosts: [String]?
+        var secretName: String?
+    }
+
+    struct Rule: Codable, Equatable {
+        var host: String?
+        var http: Paths?
+    }
+
+    struct Paths: Codable, Equatable { var paths: [Path] }
+
+    struct Path: Codable, Equatable {
+        var path: String?
+        var pathType: String?
+        var backend: Backend
+    }
+
+    struct Backend: Codable, Equatable {
+        /// Nil where it is another kind of resource.
+        var service: Service?
+    }
+
+    struct Service: Codable, Hashable {
+        var name: String
+        var port: Port
+    }
+
+    /// A port of a Service, by one of both.
+    struct Port: Codable, Hashable {
+        var name: String?
+        var number: Int?
+
+        var text: String { name ?? "\(number ?? 0)" }
+    }
+
+    /// Whether all but the status is equal, which nodes write themselves.
+    func isSame(as other: Self) -> Bool { metadata == other.metadata && spec == other.spec }
+
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        if let old, let new, old.isSame(as: new) { return }
+        objects.needsTranslation = true
+    }
+}
+
+/// The status of an Ingress or a Service: where clients reach it.
+struct LoadBalancerStatus: Codable, Equatable {
+    var loadBalancer: Addresses?
+
+    struct Addresses: Codable, Equatable { var ingress: [Address]? }
+
+    struct Address: Codable, Hashable {
+        var ip: String?
+        var hostname: String?
+    }
+
+    var addresses: [Address] { loadBalancer?.ingress ?? [] }
+}
+
+struct IngressClass: APIObject {
+    static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.classes }
+
+    var metadata: ObjectMetadata
+    var spec: Spec
+
+    struct Spec: Codable, Equatable { var controller: String? }
+}

@@ -1,0 +1,54 @@
+import ApusConfiguration
+
+/// A port of a Service, whose endpoints are the backends of pools.
+struct ServicePort: Hashable, Sendable {
+    /// `NAMESPACE/NAME`.
+    var service: String
+    var port: Ingress.Port
+    /// Whether the Service's own address is the only backend, as meshes want it.
+    var isByClusterIP = false
+
+    /// The name of its list of backends.
+    var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")" }
+
+    /// Its backends now; none where the Service or the port is missing.
+    ///
+    /// Endpoints that terminate and still serve are backups: they finish their requests, and get new ones only while no other
+    /// is left.
+    func backends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
+        guard let object = objects.services[service] else { return [] }
+        if let host = object.externalHost {
+            guard source.allows(host), let number = object.port(port)?.port ?? port.number else { return [] }
+            return [Self.backend(.host(host, port: number))]
+        }
+        guard let named = object.port(port) else { return [] }
+        if isByClusterIP, let address = object.spec.clusterIP, address != "None", let number = named.port {
+            return [Self.backend(.ip(address, port: number))]
+        }
+        // A pod with two addresses is one backend.
+        let family = object.spec.ipFamilies?.first ?? "IPv4"
+        let all = (objects.slicesOfServices[service] ?? []).compactMap { objects.slices[$0] }
+        let slices = all.contains { $0.addressType == family } ? all.filter { $0.addressType == family } : all
+        var found: [String: ListedBackend] = [:]
+        for slice in slices where slice.addressType != "FQDN" {
+            guard let number = slice.ports?.first(where: { $0.isTCP && $0.name ?? "" == named.name ?? "" })?.port else {
+                continue
+            }
+            for endpoint in slice.endpoints ?? [] {
+                let state = endpoint.conditions
+                let isReady = state?.ready ?? true
+                guard let address = endpoint.addresses.first, isReady || state?.serving == true else { continue }
+                var backend = Self.backend(.ip(address, port: number))
+                backend.backup = isReady && state?.terminating != true ? nil : 1
+                backend.zone = endpoint.hints?.forZones?.first?.name ?? endpoint.zone
+                // While an endpoint moves between slices, both have it.
+                if found[backend.name] == nil || backend.backup != nil { found[backend.name] = backend }
+            }
+        }
+        return found.values.sorted { $0.name < $1.name }
+    }
+
+    private static func backend(_ address: Endpoint) -> ListedBackend {
+        ListedBackend(name: address.text, address: address)
+    }
+}

@@ -1,0 +1,126 @@
+package import ApusConfiguration
+import Base
+
+/// Tells the authors of Ingresses where these are served and what is wrong with them, by their status and by events.
+struct IngressReporter {
+    /// One request that is due.
+    struct Report {
+        var id: String
+        var method: String
+        var path: String
+        var body: any Encodable & Sendable
+        /// After it the same is reported again, if it is still due.
+        var repetition: Duration
+    }
+
+    /// Another controller may write the same status; the two then take turns slowly.
+    private static let statusInterval = Duration.seconds(60)
+    /// Servers forget events after an hour.
+    private static let eventInterval = Duration.seconds(1_200)
+    static let retryInterval = Duration.seconds(15)
+
+    private let source: KubernetesSource
+    /// By the IDs of reports, when they may be sent again.
+    private var waits: [String: ContinuousClock.Instant] = [:]
+
+    init(_ source: KubernetesSource) { self.source = source }
+
+    /// What is to be sent now; `served`: Keys of the Ingresses that are served.
+    mutating func due(served: [String], faults: [PartFault], in objects: KnownObjects) -> [Report] {
+        let now = ContinuousClock.now
+        waits = waits.filter { $0.value > now }
+        let addresses = self.addresses(in: objects)
+        let statuses = addresses.isEmpty ? [] : served.compactMap { Self.status(of: objects.ingresses[$0], addresses) }
+        var ids: Set<String> = []
+        return (statuses + faults.compactMap { event(of: $0, in: objects) }).filter {
+            waits[$0.id] == nil && ids.insert($0.id).inserted
+        }
+    }
+
+    /// Sends a report; returns why the server has not taken it.
+    mutating func send(_ report: Report, to server: APIServer) async -> APIFailure? {
+        waits[report.id] = .now + report.repetition
+        do throws(APIFailure) {
+            try await server.write(report.method, report.path, report.body)
+        } catch {
+            // The object has gone, or another member has sent the same event.
+            if error.status == 404 || error.status == 409 { return nil }
+            waits[report.id] = .now + Self.retryInterval
+            return error
+        }
+        return nil
+    }
+
+    // MARK: Status
+
+    private func addresses(in objects: KnownObjects) -> [LoadBalancerStatus.Address] {
+        var texts = source.publishedAddresses
+        if let service = source.publishedService.flatMap({ objects.services[$0] }) {
+            texts = service.status?.addresses.compactMap { $0.ip ?? $0.hostname } ?? []
+            texts += service.spec.externalIPs ?? []
+            if texts.isEmpty, service.spec.type != "LoadBalancer", let own = service.spec.clusterIP, own != "None" {
+                texts = [own]
+            }
+        }
+        return Set(texts).sorted().map { IPAddress($0) == nil ? .init(hostname: $0) : .init(ip: $0) }
+    }
+
+    private static func status(of ingress: Ingress?, _ addresses: [LoadBalancerStatus.Address]) -> Report? {
+        guard let ingress, ingress.status?.addresses != addresses else { return nil }
+        let texts = addresses.compactMap { $0.ip ?? $0.hostname }
+        return Report(
+            id: "\(ingress.metadata.uid ?? ingress.metadata.key) \(texts.joined(separator: " "))",
+            method: "PATCH",
+            path: "\(Ingress.path(in: ingress.metadata.namespace))/\(ingress.metadata.name)/status",
+            body: ["status": LoadBalancerStatus(loadBalancer: .init(ingress: addresses))],
+            repetition: statusInterval
+        )
+    }
+
+    // MARK: Events
+
+    private struct Event: Encodable {
+        var metadata: [String: String]
+        var involvedObject: [String: String]
+        var reason: String
+        var message: String
+        var firstTimestamp: String
+        var lastTimestamp: String
+        let type = "Warning"
+        let source = ["component": "apus"]
+        let count = 1
+    }
+
+    private func event(of fault: PartFault, in objects: KnownObjects) -> Report? {
+        let key = String(fault.origin.drop { $0 != " " }.dropFirst())
+        let (isIngress, isMap) = (fault.origin.hasPrefix("ingress "), fault.origin.hasPrefix("configmap "))
+        let object = isIngress ? objects.ingresses[key]?.metadata : isMap ? objects.configMaps[key]?.metadata : nil
+        guard let object, let namespace = object.namespace else { return nil }
+        let message = fault.textForAuthor
+        // All members give it the same name, so that the server keeps it once.
+        let name = "apus.\(String(Mixing.hash("\(object.uid ?? key) \(message)"), radix: 16))"
+        guard waits[name] == nil else { return nil }
+        let now = WallClock.now.timestamp + "Z"
+        let event = Event(
+            metadata: ["name": name],
+            involvedObject: [
+                "apiVersion": isIngress ? "networking.k8s.io/v1" : "v1", "kind": isIngress ? "Ingress" : "ConfigMap",
+                "namespace": namespace, "name": object.name, "uid": object.uid ?? "",
+            ],
+            reason: fault.isWarning ? "NotApplied" : "Refused",
+            message: message,
+            firstTimestamp: now,
+            lastTimestamp: now
+        )
+        let path = "/api/v1/namespaces/\(namespace)/events"
+        return Report(id: name, method: "POST", path: path, body: event, repetition: Self.eventInterval)
+    }
+}
+
+extension PartFault {
+    /// Without the listener and the number of the route, which the author of an Ingress has not written.
+    package var textForAuthor: String {
+        let place = path.hasPrefix("listeners.") ? path.drop { $0 != "]" }.dropFirst(2) : path[...]
+        return place.isEmpty ? message : "\(place): \(message)"
+    }
+}

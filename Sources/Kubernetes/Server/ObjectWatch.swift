@@ -1,0 +1,221 @@
+import ApusConfiguration
+import Base
+import FoundationEssentials
+import Synchronization
+
+/// Keeps the objects of one kind up to date.
+protocol KindWatch: Sendable {
+    /// The kind's name in paths.
+    var name: String { get }
+
+    /// Reads all objects anew, and returns the version of that list.
+    func list(from server: APIServer) async throws(APIFailure) -> String
+    /// Lists and watches until it is cancelled, whatever goes wrong.
+    func follow(_ server: APIServer) async
+    /// Some objects for a member, from the first key behind another one.
+    func page(after key: String) -> [UInt8]?
+    /// Takes all objects from a member, which `ask` gets a page of; false where that has stopped answering.
+    func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool
+}
+
+struct ObjectWatch<Object: APIObject>: KindWatch {
+    /// Objects in one answer of the server.
+    private static var listed: Int { 500 }
+    /// Bytes at which a page for a member ends; gossip carries 4 MiB.
+    private static var pageSize: Int { 256 << 10 }
+    /// The longest time between two attempts.
+    private static var pauseMax: Duration { .seconds(8) }
+
+    let store: ObjectStore
+    /// The only namespace that is looked at; nil for all.
+    var namespace: String?
+    /// Parameters that select among the objects.
+    var selectors: [String: String] = [:]
+
+    var name: String { Object.resource.name }
+
+    private func path(_ parameters: String) -> String {
+        let selected = selectors.map { "&\($0.key)=\(PercentText.encode($0.value))" }.joined()
+        return "\(Object.path(in: namespace))?\(parameters)\(selected)"
+    }
+
+    // MARK: Lists
+
+    private struct List: Decodable {
+        var metadata: Position
+        var items: [Item]?
+    }
+
+    private struct Position: Decodable {
+        var resourceVersion: String?
+        var `continue`: String?
+    }
+
+    /// An object that cannot be read is left out alone.
+    private struct Item: Decodable {
+        var object: Object?
+
+        init(from decoder: any Decoder) { object = try? Object(from: decoder) }
+    }
+
+    func list(from server: APIServer) async throws(APIFailure) -> String {
+        var (objects, position) = ([Object](), Position())
+        repeat {
+            let rest = position.continue.map { "&continue=\(PercentText.encode($0))" } ?? ""
+            let list: List = try await server.get(path("limit=\(Self.listed)\(rest)"))
+            objects += list.items?.compactMap(\.object) ?? []
+            position = list.metadata
+        } while position.continue?.isEmpty == false
+        store.replace(objects, isFromServer: true)
+        return position.resourceVersion ?? ""
+    }
+
+    // MARK: Changes
+
+    func follow(_ server: APIServer) async {
+        var version: String?
+        var pause = Duration.milliseconds(250)
+        while !Task.isCancelled {
+            let began = ContinuousClock.now
+            do throws(APIFailure) {
+                // Changes since its version would undo what a member has told meanwhile.
+                if version == nil || store.isCopied(name) { version = try await list(from: server) }
+                try await watch(server, from: &version)
+            } catch {
+                // The server has forgotten that version, or is behind it; both are usual, and a new list mends them.
+                if error.status == 410 || error.status == 504 { version = nil }
+                if error.status != 410 { store.note(trouble: error.text, of: name) }
+            }
+            // Whatever ends at once must not be repeated at once.
+            pause = .now - began > Self.pauseMax ? .milliseconds(250) : min(pause * 2, Self.pauseMax)
+            try? await Task.sleep(for: pause * Double.random(in: 0.5...1))
+        }
+    }
+
+    /// Applies changes until the server ends them, and leaves the version of the last one.
+    private func watch(_ server: APIServer, from version: inout String?) async throws(APIFailure) {
+        // The server is asked whether it is there, since a watch without changes says nothing.
+        if store.hasTrouble(name) {
+            _ = try await server.send("GET", path("limit=1"))
+            store.note(trouble: nil, of: name)
+        }
+        let seconds = Int.random(in: 60...90)
+        let events = Events(store: store, version: version ?? "")
+        let query = "watch=1&allowWatchBookmarks=true&timeoutSeconds=\(seconds)&resourceVersion=\(version ?? "")"
+        defer { version = events.version }
+        // A connection that is silent beyond that time is dead.
+        _ = try await server.send("GET", path(query), timeout: .seconds(seconds + 10)) { events.read($0) }
+        if let failure = events.failure { throw failure }
+    }
+
+    private struct Event: Decodable {
+        var type: String
+        var object: Object?
+        var version: String?
+        var status: APIStatus?
+
+        private enum CodingKeys: CodingKey { case type, object }
+        private struct Versioned: Decodable { var metadata: Position }
+
+        init(from decoder: any Decoder) throws {
+            let fields = try decoder.container(keyedBy: CodingKeys.self)
+            type = try fields.decode(String.self, forKey: .type)
+            if type == "ERROR" { status = try fields.decode(APIStatus.self, forKey: .object) }
+            version = try? fields.decode(Versioned.self, forKey: .object).metadata.resourceVersion
+            object = try? fields.decode(Object.self, forKey: .object)
+        }
+    }
+
+    /// Reads the lines of a watch as they come, in whatever pieces.
+    private final class Events: Sendable {
+        /// Bytes of one line; no server stores larger objects.
+        private static var lineMax: Int { 8 << 20 }
+
+        private let store: ObjectStore
+        private let state: Mutex<(rest: [UInt8], version: String, failure: APIFailure?)>
+
+        init(store: ObjectStore, version: String) {
+            self.store = store
+            state = Mutex(([], version, nil))
+        }
+
+        var version: String { state.withLock { $0.version } }
+        var failure: APIFailure? { state.withLock { $0.failure } }
+
+        func read(_ bytes: [UInt8]) {
+            state.withLock { state in
+                var start = 0
+                while state.failure == nil, let end = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
+                    let event = try? JSONDecoder().decode(Event.self, from: Data(state.rest + bytes[start..<end]))
+                    (state.rest, start) = ([], end + 1)
+                    state.failure = apply(event)
+                    if state.failure == nil, let version = event?.version { state.version = version }
+                }
+                if state.failure == nil { state.rest += bytes[start...] }
+                if state.rest.count > Self.lineMax { state.failure = apply(nil) }
+            }
+        }
+
+        /// Returns why the watch cannot go on.
+        private func apply(_ event: Event?) -> APIFailure? {
+            guard let event else { return APIFailure("has sent a change that cannot be read", status: 410) }
+            if let status = event.status {
+                return APIFailure(
+                    "ends a watch: \(PlainText.of(status.message ?? "", bytesMax: 400))",
+                    status: status.code
+                )
+            }
+            if let object = event.object, event.type != "BOOKMARK" {
+                store.change { $0.set(event.type == "DELETED" ? nil : object, at: object.metadata.key) }
+            }
+            return nil
+        }
+    }
+
+    // MARK: Members
+
+    /// Objects in the order of their keys; none behind the last one.
+    func page(after key: String) -> [UInt8]? {
+        let table = store.objects[keyPath: Object.table]
+        var page = Array("[".utf8)
+        for key in table.keys.filter({ $0 > key }).sorted() where page.count < Self.pageSize {
+            guard let json = try? JSONEncoder().encode(table[key]) else { return nil }
+            page += (page.count > 1 ? Array(",".utf8) : []) + json
+        }
+        return page + "]".utf8
+    }
+
+    func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool {
+        var objects: [Object] = []
+        while let bytes = await ask(objects.last?.metadata.key ?? ""),
+            let page = try? JSONDecoder().decode([Object].self, from: Data(bytes))
+        {
+            objects += page
+            guard page.isEmpty else { continue }
+            store.replace(objects, isFromServer: false)
+            return true
+        }
+        return false
+    }
+}
+
+extension KubernetesSource {
+    /// One for each kind of object that is needed.
+    func watches(into store: ObjectStore) -> [any KindWatch] {
+        // These kinds of Secrets are many or large, and no Ingress can use them.
+        let useless = ["helm.sh/release.v1", "kubernetes.io/service-account-token", "kubernetes.io/dockerconfigjson"]
+        let secrets = ["fieldSelector": useless.map { "type!=\($0)" }.joined(separator: ",")]
+        var watches: [any KindWatch] = [
+            ObjectWatch<IngressClass>(store: store), ObjectWatch<ServiceObject>(store: store),
+            ObjectWatch<EndpointSlice>(store: store), ObjectWatch<Secret>(store: store, selectors: secrets),
+        ]
+        if let selector = namespaceSelector {
+            watches.append(ObjectWatch<Namespace>(store: store, selectors: ["labelSelector": selector]))
+        }
+        if let names = configMap?.split(separator: "/").map(String.init) {
+            let selectors = ["fieldSelector": "metadata.name=\(names[1])"]
+            watches.append(ObjectWatch<ConfigMap>(store: store, namespace: names[0], selectors: selectors))
+        }
+        return watches + [ObjectWatch<Ingress>(store: store)]
+    }
+}

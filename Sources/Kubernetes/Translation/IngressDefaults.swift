@@ -1,0 +1,86 @@
+import ApusConfiguration
+import Base
+import Import
+
+/// What the ConfigMap of ingress-nginx says for all Ingresses.
+struct IngressDefaults: Equatable, Sendable {
+    /// Keys that say what the annotation of the same name says, for Ingresses without it.
+    private static let annotations: Set<String> = [
+        "proxy-body-size", "proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout",
+        "proxy-request-buffering",
+        "proxy-next-upstream", "proxy-next-upstream-tries", "ssl-redirect", "force-ssl-redirect", "load-balance",
+        "whitelist-source-range", "denylist-source-range", "service-upstream",
+    ]
+    /// Other keys that the translation of each Ingress reads.
+    private static let others: Set<String> = [
+        "hsts", "hsts-max-age", "hsts-include-subdomains", "hsts-preload", "http-redirect-code", "hide-headers",
+        "use-gzip", "global-auth-url", "global-auth-signin", "global-auth-response-headers", "block-cidrs",
+    ]
+    /// Keys about the proxies in front of the node.
+    private static let fronts: Set<String> = [
+        "use-forwarded-headers", "enable-real-ip", "use-proxy-protocol", "proxy-real-ip-cidr",
+    ]
+    /// Keys that say nothing that anybody would miss.
+    private static let unneeded: Set<String> = [
+        "allow-snippet-annotations", "annotations-risk-level", "strict-validate-path-type",
+        "compute-full-forwarded-for",
+        "server-tokens", "proxy-buffer-size", "proxy-buffers-number", "proxy-buffering", "client-body-buffer-size",
+        "enable-underscores-in-headers", "worker-processes",
+    ]
+    /// Keys by which an operator keeps clients out, and that cannot be applied.
+    private static let guards: Set<String> = [
+        "enable-modsecurity", "block-user-agents", "block-referers", "global-auth-snippet",
+    ]
+    /// Where the node's own configuration says what a key says.
+    private static let fileKeys = [
+        "ssl-protocols": "tls.minimum_version of the listener", "ssl-ciphers": "tls.ciphers of the listener",
+        "keep-alive": "timeouts.idle of the listener", "use-http2": "http2 of the listener",
+        "large-client-header-buffers": "limits.header_size of the listener", "log-format-upstream": "log.access_format",
+        "disable-access-log": "log.access", "error-log-level": "log.level", "enable-opentelemetry": "traces",
+    ]
+
+    /// The keys that the translation of an Ingress reads.
+    private(set) var values: [String: String] = [:]
+    /// A key that keeps clients out of all sites, and cannot be applied.
+    private(set) var closingKey: String?
+
+    init() {}
+
+    init(_ data: [String: String]) {
+        values = data.filter { Self.annotations.contains($0.key) || Self.others.contains($0.key) }
+            .mapValues(\.trimmed).filter { !$0.value.isEmpty }
+        closingKey = data.keys.sorted().first { Self.restricts($0, data[$0] ?? "") }
+    }
+
+    private static func restricts(_ key: String, _ value: String) -> Bool {
+        guard !value.trimmed.isEmpty, IngressAnnotations.truth(value) != false else { return false }
+        return key.hasSuffix("-snippet") && !guards.contains(key)
+            ? NginxFragment.snippet(value)?.restrictsAccess ?? true : guards.contains(key)
+    }
+
+    /// What a ConfigMap says of the listeners, and what its author has to be told.
+    static func part(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationPart, faults: [PartFault]) {
+        let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
+        let reader = IngressAnnotations([:], of: origin, defaults: data)
+        for key in data.keys.sorted()
+        where ![annotations, others, fronts, unneeded].contains(where: { $0.contains(key) }) {
+            if restricts(key, data[key] ?? "") {
+                reader.close(key, "keeps clients out in a way that Apus does not have; remove it")
+            } else {
+                reader.warn(key, "has no effect" + (fileKeys[key].map { "; set \($0) in apus.yaml" } ?? ""))
+            }
+        }
+        let named = reader.list("proxy-real-ip-cidr")
+        let proxies = Setting.list((named.isEmpty ? ["0.0.0.0/0", "::/0"] : named).map(Setting.text))
+        var front = Settings()
+        if reader.truth("use-proxy-protocol") == true { front["accept_proxy"] = proxies }
+        if reader.truth("use-forwarded-headers") == true || reader.truth("enable-real-ip") == true {
+            front["trusted_proxies"] = proxies
+        }
+        var settings = Settings()
+        if !front.isEmpty { for name in listeners { settings[["listeners", name]] = .mapping(front) } }
+        var part = ConfigurationPart(origin: origin, created: 0, settings: settings)
+        (part.source, part.isOperators) = (.kubernetes, true)
+        return (part, reader.faults)
+    }
+}

@@ -1,0 +1,193 @@
+import ApusConfiguration
+import Base
+import Import
+
+/// Who gets in at the routes of an Ingress, and how often.
+struct IngressAccess {
+    /// Networks that are refused.
+    var denied: [Setting] = []
+    /// Networks outside of which everybody is refused; empty for no such rule.
+    var allowed: [Setting] = []
+    /// The key of a route by which clients prove who they are.
+    var proof = Settings()
+    /// Whether the ConfigMap asks for that proof, and not the Ingress.
+    var isProofGlobal = false
+    /// Whether either of both will do: an allowed address, or the proof.
+    var acceptsEither = false
+    var limits = Settings()
+
+    /// The routes that apply these rules before others that lead somewhere.
+    ///
+    /// `isChallenge`: Whether authorities look there, of whom the ConfigMap asks no proof.
+    func routes(_ targets: [Settings], at match: Settings, isChallenge: Bool) -> [Settings] {
+        func refusal(of clients: Setting) -> Settings {
+            IngressSite.route(match, ["match": ["client": clients], "respond": ["status": 403]])
+        }
+        func guarded(by keys: Settings) -> [Settings] {
+            targets.map { target in
+                var route = target
+                guard route["respond"] == nil else { return route }
+                route.fill(from: keys)
+                route.fill(from: limits)
+                return route
+            }
+        }
+        let proof = isChallenge && isProofGlobal ? Settings() : proof
+        let refusals = denied.isEmpty ? [] : [refusal(of: .list(denied))]
+        guard !allowed.isEmpty else { return refusals + guarded(by: proof) }
+        guard acceptsEither, !proof.isEmpty else {
+            return refusals + [refusal(of: ["not": .list(allowed)])] + guarded(by: proof)
+        }
+        let known: Setting = ["match": ["client": .list(allowed)]]
+        return refusals + guarded(by: known.settings) + guarded(by: proof)
+    }
+}
+
+extension IngressSite {
+    /// Reads all rules about who gets in; one that cannot be applied closes the Ingress.
+    func access() -> IngressAccess {
+        var access = IngressAccess()
+        access.denied = networks("denylist-source-range") + networks("block-cidrs")
+        let isNew = annotations.own("allowlist-source-range") != nil
+        access.allowed = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
+        access.acceptsEither = annotations["satisfy"] == "any"
+        access.proof["basic_auth"] = passwords
+        access.isProofGlobal = served.authURL == nil && access.proof.isEmpty
+        access.proof["forward_auth"] = service
+        if access.proof.entries.count > 1 {
+            annotations.close("auth-type", "a route asks for a password or a service, not both; remove one")
+        }
+        access.limits = limits
+        for name in ["configuration-snippet", "server-snippet"] {
+            guard let text = annotations[name] else { continue }
+            guard let snippet = NginxFragment.snippet(text) else {
+                annotations.close(name, "cannot be read as directives of nginx; correct or remove it")
+                continue
+            }
+            guard snippet.restrictsAccess else { continue }
+            let lost = snippet.lost.joined(separator: ", ")
+            annotations.close(name, "may restrict access by \(lost), which is not applied; use annotations instead")
+        }
+        if ServedIngress.needsClientCertificates(annotations) {
+            annotations.close("auth-tls-secret", "only a listener can ask clients for certificates; remove it")
+        }
+        if let key = surroundings.defaults.closingKey {
+            annotations.close("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
+        }
+        checkRewrite()
+        return access
+    }
+
+    private func networks(_ name: String) -> [Setting] {
+        annotations.list(name).compactMap { text in
+            guard let network = Self.network(text) else {
+                annotations.close(name, "\(text) is no address and no network such as 10.0.0.0/8; correct it")
+                return nil
+            }
+            return .text(network)
+        }
+    }
+
+    /// A network as Apus wants it, without bits of a host; nil for other text.
+    private static func network(_ text: String) -> String? {
+        let parts = text.split(separator: "/", omittingEmptySubsequences: false)
+        guard parts.count <= 2, let address = ScopedAddress(String(parts[0])), address.zone.isEmpty else { return nil }
+        let bits = address.bytes.count * 8
+        guard let length = parts.count == 2 ? Int(parts[1]) : bits, (0...bits).contains(length) else { return nil }
+        let bytes = address.bytes.enumerated().map { $1 & ~(0xFF >> max(0, length - 8 * $0)) }
+        return ScopedAddress(bytes: bytes).map { "\($0.text)/\(length)" }
+    }
+
+    private var passwords: Setting? {
+        guard let type = annotations["auth-type"] else { return nil }
+        guard type == "basic", let name = annotations["auth-secret"] else {
+            annotations.close("auth-type", "must be basic, with a Secret in auth-secret; correct it")
+            return nil
+        }
+        guard !name.contains("/") || name.hasPrefix(served.namespace + "/") else {
+            annotations.close("auth-secret", "names another namespace; copy the Secret into this one")
+            return nil
+        }
+        guard let secrets = surroundings.secrets else { return nil }
+        let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
+        var users = Settings()
+        if annotations["auth-secret-type"] == "auth-map" {
+            for user in secrets[name]?.keys ?? [] { users[[user]] = .text(text(user).trimmed) }
+        } else {
+            for line in text("auth").split(whereSeparator: \.isNewline).prefix(1_001) where !line.hasPrefix("#") {
+                let fields = line.split(separator: ":").map(\.trimmed)
+                if fields.count > 1, users[[fields[0]]] == nil { users[[fields[0]]] = .text(fields[1]) }
+            }
+        }
+        guard !users.isEmpty else {
+            annotations.close("auth-secret", "the Secret is missing, or has no users in its key auth; create it")
+            return nil
+        }
+        var keys = Settings()
+        keys["users"] = .mapping(users)
+        keys["realm"] = annotations["auth-realm"].flatMap { $0.allSatisfy(\.isASCII) ? .text($0) : nil }
+        return .mapping(keys)
+    }
+
+    /// `forward_auth`.
+    private var service: Setting? {
+        let isGlobal = served.authURL == nil
+        let prefix = isGlobal ? "global-" : ""
+        guard !isGlobal || annotations.truth("enable-global-auth") != false, let text = annotations[prefix + "auth-url"]
+        else { return nil }
+        guard let url = ServiceURL(text), !url.target.contains("$") else {
+            annotations.close(prefix + "auth-url", "must be a URL without variables in its path; correct it")
+            return nil
+        }
+        var keys = Settings()
+        if let service = surroundings.authService {
+            (pools["auth"], ports["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
+        } else {
+            keys["pool"] = addPool("auth", at: url, isOperators: isGlobal)
+            if url.service == nil { keys["host"] = .text(url.host) }
+        }
+        guard keys["pool"] != nil else {
+            let remedy = "name a Service here, or have the node's operator put the host into external_hosts"
+            annotations.close(prefix + "auth-url", "leads out of this namespace; \(remedy)")
+            return nil
+        }
+        keys["path"] = .text(url.target)
+        let copied = annotations.list(prefix + "auth-response-headers")
+        if !copied.isEmpty { keys["copy_headers"] = .list(copied.map(Setting.text)) }
+        keys["sign_in"] = annotations.read(prefix + "auth-signin", expecting: "a URL with no variable but $host") {
+            Self.signIn($0).map(Setting.text)
+        }
+        if keys["sign_in"] != nil { (keys["sign_in_for"], keys["return_to"]) = ("all", "url") }
+        return .mapping(keys)
+    }
+
+    /// Where people sign in, without the parameter for the way back, which Apus adds.
+    private static func signIn(_ text: String) -> String? {
+        guard let url = ServiceURL(text) else { return nil }
+        let parts = (url.isOwnHost ? url.target : text).split(separator: "?", maxSplits: 1)
+        let query = parts.dropFirst().flatMap { $0.split(separator: "&") }.filter { !$0.hasPrefix("rd=") }
+        let place = parts[0] + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
+        return place.contains("$") ? nil : String(place)
+    }
+
+    private var limits: Settings {
+        var limits = Settings()
+        let except = networks("limit-whitelist") + networks("limit-allowlist")
+        let rates = [("limit-rps", 1), ("limit-rpm", 60)].compactMap { name, period in
+            annotations.integer(name, in: 0...1_000_000).flatMap { $0 > 0 ? (count: $0, period: period) : nil }
+        }
+        if let rate = rates.min(by: { $0.count * $1.period < $1.count * $0.period }) {
+            if rates.count > 1 { annotations.warn("limit-rpm", "and limit-rps are one limit here: the lower one") }
+            // nginx lets one more through than its burst.
+            let burst = rate.count * (annotations.integer("limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
+            limits["rate_limit"] = [
+                "requests": "\(rate.count)", "per": "\(rate.period)s", "burst": "\(min(burst, 1_000_000))",
+            ]
+        }
+        if let count = annotations.integer("limit-connections", in: 0...1_000_000), count > 0 {
+            limits["client_limit.connections"] = "\(count)"
+        }
+        for entry in limits.entries where !except.isEmpty { limits[[entry.key, "except"]] = .list(except) }
+        return limits
+    }
+}

@@ -1,0 +1,156 @@
+import ApusConfiguration
+import Import
+
+/// What an Ingress changes about requests and answers.
+extension IngressSite {
+    /// What ingress-nginx tells backends beyond what Apus tells them by itself.
+    private static let requestFields: Setting = [
+        "set": ["x-real-ip": "${client_ip}", "x-request-id": "${request_id}", "x-forwarded-scheme": "${scheme}"]
+    ]
+    private static let usualLimits: Setting = ["body_size": "1MiB"]
+
+    /// The keys of all routes that lead to a pool.
+    func forwarding() -> Settings {
+        checkProtocol()
+        var route = Settings()
+        let size = annotations.read("proxy-body-size", expecting: "a size such as 8m, or 0", NginxFragment.size)
+        route["limits"] = size.map { ["body_size": $0 == 0 ? "unlimited" : "\($0)B"] } ?? Self.usualLimits
+        route["request_headers"] = Self.requestFields
+        if let prefix = template("x-forwarded-prefix", hasGroups: true) {
+            route["request_headers.set.x-forwarded-prefix"] = prefix
+        }
+        route["rewrite.host"] = template("upstream-vhost")
+        route["cors"] = crossOrigin
+        if annotations.truth("use-gzip") == true { route["compression"] = "true" }
+        if let from = annotations["proxy-redirect-from"], let to = annotations["proxy-redirect-to"], to != "off" {
+            addReplacement([from, to], for: "locations", of: "proxy-redirect-from", to: &route)
+        }
+        for (name, key) in [("proxy-cookie-path", "cookie_paths"), ("proxy-cookie-domain", "cookie_domains")] {
+            guard let texts = annotations[name]?.split(separator: " "), texts != ["off"] else { continue }
+            addReplacement(texts.map(String.init), for: key, of: name, to: &route)
+        }
+        if let text = annotations["mirror-target"] {
+            let url = ServiceURL(text).flatMap { ["$request_uri", "/$request_uri"].contains($0.target) ? $0 : nil }
+            route["mirror.pool"] = url.flatMap { addPool("mirror", at: $0) }
+            if route["mirror"] == nil {
+                annotations.warn(
+                    "mirror-target",
+                    "is ignored; write http://SERVICE.\(served.namespace).svc$request_uri"
+                )
+            }
+        }
+        return route
+    }
+
+    private func template(_ name: String, hasGroups: Bool = false) -> Setting? {
+        annotations.read(name, expecting: "text, and only variables that Apus has a name for") {
+            NginxFragment.template($0, hasGroups: hasGroups && served.usesExpressions).map(Setting.text)
+        }
+    }
+
+    private func addReplacement(_ texts: [String], for key: String, of name: String, to route: inout Settings) {
+        guard texts.count == 2, !texts[0].hasPrefix("~"), !texts.joined().contains("$") else {
+            return annotations.warn(name, "is ignored; write two texts, without expressions and variables")
+        }
+        route[["rewrite_back", key, texts[0]]] = .text(texts[1])
+    }
+
+    /// The keys by which a path's requests reach backends with another one.
+    func rewrite(of path: ServedIngress.Path) -> Settings {
+        var route = Settings()
+        guard let written = annotations["rewrite-target"], written != path.text else { return route }
+        guard let target = NginxFragment.template(written, hasGroups: true) else { return route }
+        let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        route["rewrite.path"] = .text(parts[0].hasPrefix("/") || parts[0].hasPrefix("${") ? parts[0] : "/" + parts[0])
+        // nginx appends the client's query, unless the target ends with a question mark.
+        if parts.count == 2 {
+            let isWhole = parts[1].isEmpty || parts[1].hasSuffix("?")
+            route["rewrite.query"] = .text(isWhole ? String(parts[1].dropLast()) : parts[1] + "&${query}")
+        }
+        return route
+    }
+
+    /// Closes the routes where the target of a rewrite cannot be written: backends would get paths that were kept from them.
+    func checkRewrite() {
+        guard let target = annotations["rewrite-target"], NginxFragment.template(target, hasGroups: true) == nil else {
+            return
+        }
+        annotations.close("rewrite-target", "has a variable that Apus has no name for; use $1 to $9")
+    }
+
+    /// The keys of a route that redirects all requests; nil where the Ingress does not.
+    var redirect: Settings? {
+        for (name, usual) in [("temporal-redirect", 302), ("permanent-redirect", 301), ("rewrite-target", 302)] {
+            guard let target = annotations[name], name != "rewrite-target" || target.contains("://") else { continue }
+            let status = annotations.integer("\(name)-code", in: 300...308) ?? usual
+            if let keys = NginxFragment.redirect(to: target, status: status, hasGroups: served.usesExpressions) {
+                return keys
+            }
+            annotations.refuse(name, "has a variable that Apus has no name for, so that the routes answer 503")
+            return Self.closed.settings
+        }
+        return nil
+    }
+
+    // MARK: Answers
+
+    /// `response_headers` of listeners without TLS and with it.
+    func answerFields() -> (plain: Setting?, secure: Setting?) {
+        var fields = Settings()
+        for name in ["configuration-snippet", "server-snippet"] {
+            guard let snippet = annotations[name].flatMap(NginxFragment.snippet) else { continue }
+            fields.fill(from: snippet.responseHeaders)
+            if !snippet.lost.isEmpty, !snippet.restrictsAccess {
+                annotations.warn(name, "has no effect with \(snippet.lost.joined(separator: ", "))")
+            }
+        }
+        let removed = (fields["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")
+        fields["remove"] = nil
+        // A field that is removed and then added replaces the backend's.
+        for name in Set(removed.map { $0.lowercased() }).sorted() where fields[["set", name]] == nil {
+            if let value = fields[["add", name]] {
+                (fields[["set", name]], fields[["add", name]]) = (value, nil)
+            } else {
+                fields.append([.text(name)], to: ["remove"])
+            }
+        }
+        var secure = fields
+        let name = "strict-transport-security"
+        if annotations.truth("hsts") != false, fields[["set", name]] == nil, fields[["add", name]] == nil,
+            fields["remove"]?.elements.contains(.text(name)) != true
+        {
+            let age = annotations.integer("hsts-max-age", in: 0...1 << 40) ?? 31_536_000
+            let below = annotations.truth("hsts-include-subdomains") == false ? "" : "; includeSubDomains"
+            secure[["set", name]] =
+                "max-age=\(age)\(below)\(annotations.truth("hsts-preload") == true ? "; preload" : "")"
+        }
+        return (fields.isEmpty ? nil : .mapping(fields), secure.isEmpty ? nil : .mapping(secure))
+    }
+
+    private var crossOrigin: Setting? {
+        guard annotations.truth("enable-cors") == true else { return nil }
+        var cors = Settings()
+        func add(_ key: String, _ name: String, otherwise usual: [String] = []) {
+            let named = annotations.list(name)
+            let names = named.isEmpty ? usual : named
+            if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
+        }
+        add("origins", "cors-allow-origin")
+        // Browsers refuse credentials where every origin is allowed.
+        if cors["origins"] == nil {
+            cors["origins"] = "*"
+        } else if annotations.truth("cors-allow-credentials") != false {
+            cors["credentials"] = "true"
+        }
+        add("methods", "cors-allow-methods", otherwise: ["GET", "PUT", "POST", "DELETE", "PATCH", "OPTIONS"])
+        let usual = [
+            "DNT", "Keep-Alive", "User-Agent", "X-Requested-With", "If-Modified-Since", "Cache-Control", "Content-Type",
+            "Range", "Authorization",
+        ]
+        add("headers", "cors-allow-headers", otherwise: usual)
+        add("expose_headers", "cors-expose-headers")
+        // No browser keeps it for more than a day.
+        cors["max_age"] = "\(min(annotations.integer("cors-max-age", in: 0...1 << 31) ?? .max, 7 * 86_400))s"
+        return .mapping(cors)
+    }
+}

@@ -1,0 +1,183 @@
+import ApusConfiguration
+import Import
+
+/// Where the requests of an Ingress go: to the endpoints of its Services, and to those of its canary.
+extension IngressSite {
+    /// The keys of routes that say where a path's requests go; some have further conditions, and the last one has none.
+    func targets(of path: ServedIngress.Path) -> [Setting] {
+        guard let main = pool(for: path, choosingBy: annotations) else { return [Self.closed] }
+        let canaries = surroundings.canaries.lazy.compactMap { canary in canary.path(like: path).map { (canary, $0) } }
+        guard let (canary, own) = canaries.first else { return [["pool": main]] }
+        let rules = IngressAnnotations(canary.ingress.metadata.annotations ?? [:], of: canary.origin, defaults: [:])
+        guard let other = pool(for: own, choosingBy: rules, prefix: "canary_") else { return [["pool": main]] }
+        var targets: [Setting] = []
+        func add(_ place: String, _ name: String, _ value: Setting, _ pool: Setting) {
+            var route = Settings()
+            route[["match", place, name]] = value
+            route["pool"] = pool
+            targets.append(.mapping(route))
+        }
+        if let header = rules["canary-by-header"] {
+            if let value = rules["canary-by-header-value"] {
+                add("headers", header, ["exact": .text(value)], other)
+            } else if let pattern = rules["canary-by-header-pattern"] {
+                add("headers", header, ["regex": ".*?(?:\(pattern)).*"], other)
+            } else {
+                add("headers", header, "always", other)
+                add("headers", header, "never", main)
+            }
+        }
+        if let cookie = rules["canary-by-cookie"] {
+            add("cookies", cookie, "always", other)
+            add("cookies", cookie, "never", main)
+        }
+        let total = rules.integer("canary-weight-total", in: 1...1_000_000) ?? 100
+        let weight = min(total, rules.integer("canary-weight", in: 0...1_000_000) ?? 0)
+        guard weight > 0 else { return targets + [["pool": main]] }
+        var split = Settings()
+        split["pools"] = [["pool": main, "weight": "\(total - weight)"], ["pool": other, "weight": "\(weight)"]]
+        if annotations["affinity"] == "cookie", rules["affinity-canary-behavior"] != "legacy" {
+            // No client sends this one, so the node gives each a cookie that keeps it on its side.
+            split["split_key.cookie"] = "apus-canary"
+        }
+        return targets + [.mapping(split)]
+    }
+
+    /// The name of the pool for a path's backend, which is added; nil where that is no Service.
+    ///
+    /// `rules`: Say how a backend is chosen, which a canary may say for itself.
+    private func pool(for path: ServedIngress.Path, choosingBy rules: IngressAnnotations, prefix: String = "")
+        -> Setting?
+    {
+        guard let service = path.backend.service else {
+            annotations.refuse("spec.rules", "the backend of \(path.text) is no Service, so that it answers 503")
+            return nil
+        }
+        let name = Self.shortened("\(prefix)\(service.name).\(service.port.text)", to: 64)
+        guard ports[name] == nil else { return .text(name) }
+        check(service)
+        var pool = connections
+        pool.fill(from: Self.choice(by: rules))
+        pool["sticky"] = sticky(by: rules["affinity"] == nil ? annotations : rules, for: service)
+        pools[[name]] = .mapping(pool)
+        ports[name] = ServicePort(
+            service: "\(served.namespace)/\(service.name)",
+            port: service.port,
+            isByClusterIP: annotations.truth("service-upstream") == true
+        )
+        return .text(name)
+    }
+
+    /// Says why a Service has no backends, where it cannot have any.
+    private func check(_ wanted: Ingress.Service) {
+        guard let services = surroundings.services else { return }
+        let subject = "service \(wanted.name)"
+        guard let service = services[wanted.name] else {
+            return annotations.warn(subject, "is not in this namespace, so that its requests are answered 503")
+        }
+        if let host = service.externalHost {
+            guard !source.allows(host) else { return }
+            annotations.refuse(subject, "leads to \(host), which the node's operator has not put into external_hosts")
+        } else if service.port(wanted.port) == nil {
+            annotations.warn(subject, "has no port \(wanted.port.text), so that its requests are answered 503")
+        }
+    }
+
+    /// Adds the pool of a service that is asked about requests or gets their copies; nil where it may not be used.
+    ///
+    /// `isOperators`: Whether the ConfigMap names it, which may name any.
+    func addPool(_ name: String, at url: ServiceURL, isOperators: Bool = false) -> Setting? {
+        let isAllowed = isOperators || source.allows(url.host)
+        var pool = Settings()
+        // ingress-nginx verifies no certificate either.
+        if url.isSecure { pool["tls.verify"] = "false" }
+        if let service = url.service, isAllowed || service.namespace == served.namespace {
+            ports[name] = ServicePort(service: "\(service.namespace)/\(service.name)", port: .init(number: url.port))
+        } else if isAllowed, Names.isDomain(url.host) {
+            pool["backends"] = ["\(url.host):\(url.port)"]
+        } else {
+            return nil
+        }
+        pools[[name]] = .mapping(pool)
+        return .text(name)
+    }
+
+    // MARK: Settings of pools
+
+    /// How backends are spoken to.
+    private var connections: Settings {
+        var pool = Settings()
+        pool["timeouts.connect"] = seconds("proxy-connect-timeout") ?? "5s"
+        let read = annotations.integer("proxy-read-timeout", in: 1...1 << 31).map { min($0, 86_400) } ?? 60
+        let send = annotations.integer("proxy-send-timeout", in: 1...1 << 31).map { min($0, 86_400) } ?? 60
+        pool["timeouts.response"] = "\(read)s"
+        pool["timeouts.idle"] = "\(max(read, send))s"
+        if max(read, send) > 3_600 { pool["timeouts.tunnel"] = "\(max(read, send))s" }
+        if annotations["proxy-request-buffering"] == "on" { pool["request_buffering"] = "true" }
+        pool["retries"] = retries
+        let name = annotations["backend-protocol"]?.uppercased() ?? "HTTP"
+        if name.hasPrefix("GRPC") { pool["protocol"] = "h2" }
+        if name == "HTTPS" || name == "GRPCS" {
+            pool["tls.verify"] = "false"
+            pool["tls.server_name"] = annotations["proxy-ssl-name"].flatMap { Names.isDomain($0) ? .text($0) : nil }
+        }
+        return pool
+    }
+
+    /// Reports protocols and checks of backends that Apus does not have.
+    func checkProtocol() {
+        let name = annotations["backend-protocol"]?.uppercased() ?? "HTTP"
+        if name == "FCGI" || name == "AJP" {
+            annotations.close("backend-protocol", "Apus speaks HTTP and gRPC to backends; put a web server before them")
+        } else if !["HTTP", "HTTPS", "GRPC", "GRPCS"].contains(name) {
+            annotations.warn("backend-protocol", "is taken for HTTP; write HTTP, HTTPS, GRPC or GRPCS")
+        }
+        if annotations["proxy-ssl-verify"] == "on" {
+            annotations.close("proxy-ssl-verify", "backends cannot be verified by the authority of a Secret; remove it")
+        }
+    }
+
+    private func seconds(_ name: String) -> Setting? {
+        annotations.integer(name, in: 1...1 << 31).map { "\(min($0, 86_400))s" }
+    }
+
+    private var retries: Setting? {
+        let reasons = annotations["proxy-next-upstream"]?.split(separator: " ") ?? []
+        let tries = annotations.integer("proxy-next-upstream-tries", in: 0...1 << 31)
+        if reasons == ["off"] || tries == 1 { return "off" }
+        var retries = Settings()
+        // 0 is any number of them.
+        retries["attempts"] = tries.map { "\($0 == 0 ? 5 : min($0, 5))" }
+        let statuses = reasons.filter { $0.hasPrefix("http_") }.map { Setting.text(String($0.dropFirst(5))) }
+        if !statuses.isEmpty { retries["on"] = .list(["connect_failure", "reset"] + statuses) }
+        if reasons.contains("non_idempotent") { retries["non_idempotent"] = "true" }
+        return retries.isEmpty ? nil : .mapping(retries)
+    }
+
+    /// How a backend is chosen: by the requests that all nodes have in flight, unless the Ingress says otherwise.
+    private static func choice(by rules: IngressAnnotations) -> Settings {
+        var pool = Settings()
+        pool["algorithm"] = rules["load-balance"] == "round_robin" ? "round_robin" : "least_connections"
+        if let key = rules.read("upstream-hash-by", expecting: "variables such as $request_uri", NginxFragment.key) {
+            (pool["algorithm"], pool["hash_key"]) = ("consistent_hash", .text(key))
+        }
+        return pool
+    }
+
+    private func sticky(by rules: IngressAnnotations, for service: Ingress.Service) -> Setting? {
+        guard rules.read("affinity", expecting: "cookie", { $0 == "cookie" ? $0 : nil }) != nil else { return nil }
+        let own = Set(served.paths.filter { $0.backend.service == service }.map(\.text))
+        let path = own.count == 1 && !served.usesExpressions ? own.first : nil
+        var cookie = Settings()
+        cookie["path"] = .text(rules["session-cookie-path"] ?? path ?? "/")
+        // Without a path of their own, the cookies of two Services would replace each other; Apus names them apart.
+        cookie["name"] = (rules["session-cookie-name"] ?? path.map { _ in "INGRESSCOOKIE" }).map(Setting.text)
+        cookie["domain"] = rules["session-cookie-domain"].map { .text(String($0.trimmingPrefix("."))) }
+        cookie["same_site"] = rules["session-cookie-samesite"].map { .text($0.lowercased()) }
+        if rules.truth("session-cookie-secure") == true { cookie["secure"] = "true" }
+        let age = ["session-cookie-max-age", "session-cookie-expires"].lazy
+            .compactMap { rules.integer($0, in: 1...1 << 31) }.first
+        cookie["ttl"] = age.map { "\(min($0, 365 * 86_400))s" }
+        return ["cookie": .mapping(cookie)]
+    }
+}

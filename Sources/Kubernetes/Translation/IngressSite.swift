@@ -1,0 +1,240 @@
+import ApusConfiguration
+import Base
+import Import
+
+/// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
+final class IngressSite {
+    struct Outcome: Sendable {
+        var part: ConfigurationPart
+        var faults: [PartFault]
+        /// What its pools need the backends of.
+        var ports: [ServicePort]
+    }
+
+    /// A listener that gets the routes.
+    struct Listener: Equatable, Sendable {
+        var name: String
+        var isSecure: Bool
+        /// Whether it has `tls: auto`.
+        var ordersCertificates = false
+    }
+
+    /// Where authorities look for proofs, which ingress-nginx does not redirect to HTTPS.
+    static let challengePath = "/.well-known/acme-challenge"
+
+    let surroundings: IngressSurroundings
+    let source: KubernetesSource
+    let annotations: IngressAnnotations
+    var pools = Settings()
+    /// By pool.
+    var ports: [String: ServicePort] = [:]
+    private var writtenPaths: [String: String] = [:]
+
+    var served: ServedIngress { surroundings.served }
+
+    init(_ surroundings: IngressSurroundings, source: KubernetesSource) {
+        (self.surroundings, self.source) = (surroundings, source)
+        annotations = IngressAnnotations(
+            surroundings.served.ingress.metadata.annotations ?? [:],
+            of: surroundings.served.origin,
+            defaults: surroundings.defaults.values
+        )
+    }
+
+    func translate(for listeners: [Listener]) -> Outcome {
+        annotations.review()
+        var settings = Settings()
+        if served.isCanary {
+            if !surroundings.hasMain {
+                annotations.refuse("canary", "no other Ingress of this namespace has one of its hosts and paths")
+            }
+        } else {
+            let routes = self.routes()
+            for listener in listeners where !routes.isEmpty {
+                let own = routes.compactMap { listener.isSecure ? $0.secure : $0.plain }
+                settings[["listeners", listener.name, "routes"]] = .list(own.map(Setting.mapping))
+            }
+        }
+        if annotations.isClosed { (pools, ports) = (Settings(), [:]) }
+        if !pools.isEmpty { settings["pools"] = .mapping(pools) }
+        var part = ConfigurationPart(origin: served.origin, created: served.created, settings: settings)
+        // A namespace has no dot, so no two Ingresses have the same.
+        part.ownScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
+        (part.source, part.sharesLimits) = (.kubernetes, true)
+        (part.lists, part.writtenPaths) = (ports.mapValues(\.name), writtenPaths)
+        addCertificates(to: &part, canOrder: listeners.contains(where: \.ordersCertificates))
+        return Outcome(part: part, faults: annotations.faults, ports: Array(ports.values))
+    }
+
+    /// A name of at most so many bytes, which stays different from those of other texts.
+    static func shortened(_ name: String, to length: Int) -> String {
+        guard name.utf8.count > length else { return name }
+        // No name of Kubernetes has an underscore.
+        return "\(name.prefix(length - 17))_\(String(Mixing.hash(name), radix: 16))"
+    }
+
+    // MARK: Routes
+
+    /// A route as listeners without TLS and with it get it; nil for one that does not.
+    private typealias Variants = (plain: Settings?, secure: Settings?)
+
+    private func routes() -> [Variants] {
+        for (host, owner) in surroundings.refusedHosts.sorted(by: { $0.key < $1.key }) {
+            let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
+            annotations.refuse("spec.rules", "\(what) to the namespace \(owner), which was there first")
+        }
+        let rules = RouteRules(access: access(), forwarding: forwarding(), answers: answerFields())
+        var routes: [Variants] = []
+        for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
+            guard host.isEmpty || Names.isDomain(String(host.trimmingPrefix("*."))) else {
+                annotations.warn("server-alias", "\(host) is left out; write a host or *. and a domain")
+                continue
+            }
+            if let closer = facts.closed, closer != served.key {
+                annotations.refuse("spec.rules", "\(host) answers 503, since a rule of \(closer) for it is not applied")
+            }
+            routes += self.routes(of: host, facts, by: rules)
+        }
+        return routes
+    }
+
+    /// What the annotations say for all routes.
+    private struct RouteRules {
+        var access: IngressAccess
+        /// Keys of routes that lead to a pool.
+        var forwarding: Settings
+        /// `response_headers` without TLS and with it.
+        var answers: (plain: Setting?, secure: Setting?)
+    }
+
+    private func routes(of host: String, _ facts: HostFacts, by rules: RouteRules) -> [Variants] {
+        let whole = Self.match(host)
+        func both(_ route: Settings) -> Variants { (route, route) }
+        if host == served.twin, !served.hosts.contains(host) {
+            return [both(Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]]))]
+        }
+        var routes: [Variants] = []
+        if let root = annotations.read("app-root", expecting: "a path", { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }),
+            let target = NginxFragment.redirect(to: root, status: 302, hasGroups: false)
+        {
+            var match = whole
+            match["path"] = "/"
+            routes.append(both(Self.route(match, .mapping(target))))
+        }
+        let named = served.hosts.contains(host) ? host : served.hosts[0]
+        var paths = served.paths.filter { $0.host == named }
+        if !facts.hasRoot, facts.fallback == served.key, let backend = served.ingress.spec.defaultBackend {
+            paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
+        } else if !facts.hasRoot, facts.fallback == nil, facts.first == served.key, !host.isEmpty,
+            surroundings.hasWiderRoutes
+        {
+            routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
+        }
+        for path in paths {
+            let match = self.match(path, in: whole, facts)
+            let isForced = annotations.truth("force-ssl-redirect") == true
+            if isForced || facts.secured != nil && annotations.truth("ssl-redirect") != false,
+                !path.text.hasPrefix(Self.challengePath)
+            {
+                routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
+            }
+            let isClosed = annotations.isClosed || facts.closed != nil
+            for route in isClosed ? [Self.route(match, Self.closed)] : self.routes(of: path, match, by: rules) {
+                var (plain, secure) = (route, route)
+                (plain["response_headers"], secure["response_headers"]) = rules.answers
+                routes.append((plain, secure))
+            }
+        }
+        return routes
+    }
+
+    private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: RouteRules) -> [Settings] {
+        if let redirect { return [Self.route(match, .mapping(redirect))] }
+        var forwarding = rules.forwarding
+        forwarding.fill(from: rewrite(of: path))
+        let targets = self.targets(of: path).map { target in
+            var route = Self.route(match, target)
+            if route["respond"] == nil { route.fill(from: forwarding) }
+            return route
+        }
+        return rules.access.routes(targets, at: match, isChallenge: path.text.hasPrefix(Self.challengePath))
+    }
+
+    static let closed: Setting = ["respond": ["status": 503, "body": .text(ConfigurationPart.closedText)]]
+
+    /// A route with these conditions, and these keys, which may have further ones.
+    static func route(_ match: Settings, _ keys: Setting) -> Settings {
+        var route = match.isEmpty ? Settings() : Settings(entries: [.init(key: "match", value: .mapping(match))])
+        route.fill(from: keys.settings)
+        return route
+    }
+
+    private var redirectStatus: Setting {
+        let status = annotations.read("http-redirect-code", expecting: "301, 302, 307 or 308") { text in
+            ["301", "302", "307", "308"].contains(text) ? text : nil
+        }
+        return .text(status ?? "308")
+    }
+
+    // MARK: Conditions
+
+    private static func match(_ host: String) -> Settings {
+        var match = Settings()
+        if !host.isEmpty { match["host"] = .text(host) }
+        // Here a wildcard stands for one label.
+        if host.hasPrefix("*.") {
+            match["headers.host.regex"] = .text("(?i)[^.]+\(Pattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?")
+        }
+        return match
+    }
+
+    /// Where one Ingress of the host asks for it, all paths are expressions that ignore case, whatever their types are.
+    private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: HostFacts) -> Settings {
+        var match = host
+        let asExpression = !facts.expressionUsers.isEmpty
+        // Other paths were not written as expressions, and another namespace must not make them wrong ones.
+        let isWritten =
+            served.usesExpressions || path.kind == .beginning && facts.expressionUsers.contains(served.namespace)
+        let body = isWritten ? path.text : Pattern.escaped(path.text)
+        if asExpression || path.kind == .beginning && !path.isRoot {
+            let expression = "\(asExpression ? "(?i)" : "")(?:\(body)).*"
+            match["path_regex"] = .text(expression)
+            writtenPaths[expression] = path.text
+        } else {
+            match[path.kind == .exact ? "path" : "path_prefix"] = .text(path.text)
+        }
+        return match
+    }
+
+    // MARK: Certificates
+
+    private func addCertificates(to part: inout ConfigurationPart, canOrder: Bool) {
+        part.orderedHosts = []
+        let isManaged = served.ingress.metadata.annotations?.keys.contains {
+            $0.hasPrefix("cert-manager.io/") || $0 == "kubernetes.io/tls-acme"
+        }
+        for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
+            guard let tls = served.tls(for: host) else { continue }
+            guard facts.owner == served.namespace else {
+                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(facts.owner) had first")
+                continue
+            }
+            guard facts.secured == served.key, let secrets = surroundings.secrets else { continue }
+            if let secret = tls.secretName.flatMap({ secrets[$0] }), let chain = secret["tls.crt"],
+                let key = secret["tls.key"], !chain.isEmpty
+            {
+                let name = "secret \(secret.metadata.key)"
+                if let index = part.certificates.firstIndex(where: { $0.name == name }) {
+                    part.certificates[index].hosts.append(host)
+                } else {
+                    part.certificates.append(SuppliedCertificate(name: name, chain: chain, key: key, hosts: [host]))
+                }
+            } else if canOrder, isManaged != true, !host.hasPrefix("*") {
+                part.orderedHosts?.append(host)
+            } else if let name = tls.secretName {
+                let message = "the Secret \(name) is missing or has no tls.crt and tls.key"
+                annotations.warn("spec.tls", "\(message); the default certificate is shown meanwhile")
+            }
+        }
+    }
+}

@@ -1,0 +1,47 @@
+import ApusConfiguration
+import ArgumentParser
+import Base
+import Kubernetes
+import Node
+import Terminal
+
+/// `apus prepare-pod`: gets from Kubernetes what a node has to know before it starts.
+struct PreparePodCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "prepare-pod",
+        abstract: "Write the cluster's key and the zone for a node in a pod of Kubernetes.",
+        discussion: """
+            It runs in an init container, and writes cluster.key and pod.yaml, which the configuration includes. \
+            A Secret without a key gets a new one.
+            """
+    )
+
+    @Option(help: "The Secret, in the pod's namespace, that has the cluster's key.")
+    var secret: String
+
+    @Option(help: "The Node of Kubernetes that the pod runs on.")
+    var node: String
+
+    @Argument(help: "Where the files are written.", completion: .directory)
+    var folder: String
+
+    func run() async throws {
+        let server = Node.apiServer(of: KubernetesSource(listeners: []))
+        let path = KubernetesSource.accountFolder + "/namespace"
+        guard let file = try? NamedFile(path: path, sizeMax: 256) else {
+            Console.printError("error: \(path) cannot be read; run this in a pod that has a service account")
+            throw ExitStatus.failed
+        }
+        do {
+            let namespace = String(decoding: file.bytes, as: UTF8.self).trimmed
+            let keys = try await server.clusterKeys(inSecret: secret, of: namespace, newKey: KeygenCommand.newKey())
+            let settings = try await server.zone(ofNode: node).map { "node: {zone: \"\($0)\"}\n" } ?? "{}\n"
+            try FileBytes.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
+            try FileBytes.replace("\(folder)/pod.yaml", with: Array(settings.utf8))
+        } catch {
+            let reason = (error as? APIFailure).map { "the API server \($0.text)" } ?? "\(folder): \(error)"
+            Console.printError("error: \(reason)")
+            throw ExitStatus.failed
+        }
+    }
+}

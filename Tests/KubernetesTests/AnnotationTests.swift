@@ -1,0 +1,159 @@
+import ApusConfiguration
+import Base
+import Testing
+
+@testable import Kubernetes
+
+@Suite("Annotations of ingress-nginx")
+struct AnnotationTests {
+    private func outcome(_ annotations: [String: String], _ keys: String = "") throws -> World.Outcome {
+        var world = try World(keys)
+        try world.ingress("shop/a", annotations)
+        try world.secret("shop/users", ["auth": "# staff\r\nalice:{SHA}x\r\n\r\n"])
+        return world.join()
+    }
+
+    /// For each annotation that is applied a value, with the others that it needs.
+    private static let samples: [[String: String]] = [
+        ["rewrite-target": "/b?c=d", "use-regex": "true", "app-root": "/start", "server-alias": "b.test, *.c.test"],
+        ["ssl-redirect": "false", "force-ssl-redirect": "true", "from-to-www-redirect": "true"],
+        ["permanent-redirect": "https://b.test/?a=1", "permanent-redirect-code": "308"],
+        ["temporal-redirect": "https://b.test$request_uri", "temporal-redirect-code": "307"],
+        [
+            "proxy-body-size": "8M", "proxy-connect-timeout": "3", "proxy-read-timeout": "604800",
+            "proxy-send-timeout": "10", "proxy-request-buffering": "on", "proxy-next-upstream": "error http_502",
+            "proxy-next-upstream-tries": "9", "backend-protocol": "grpcs", "proxy-ssl-name": "b.test",
+            "proxy-ssl-verify": "off", "service-upstream": "true", "load-balance": "ewma",
+            "upstream-hash-by": "$request_uri", "upstream-vhost": "b.test:81", "x-forwarded-prefix": "/a",
+            "proxy-cookie-domain": "inner a.test", "proxy-cookie-path": "/ /a", "proxy-redirect-from": "http://inner/",
+            "proxy-redirect-to": "/", "mirror-target": "http://copy.shop.svc$request_uri",
+            "configuration-snippet": "add_header X-A $req_id always;\nadd_header X-A b;\nproxy_hide_header X-A;",
+            "server-snippet": "more_set_headers 'Strict-Transport-Security: max-age=1' 'Server:';",
+        ],
+        [
+            "enable-cors": "true", "cors-allow-origin": "*", "cors-allow-methods": "GET", "cors-allow-headers": "*",
+            "cors-expose-headers": "X-A, X-B", "cors-allow-credentials": "true", "cors-max-age": "1728000",
+        ],
+        [
+            "whitelist-source-range": "10.0.0.1/8", "allowlist-source-range": "10.1.2.3/8, ::1", "satisfy": "any",
+            "denylist-source-range": "10.9.0.0/16", "auth-type": "basic", "auth-secret": "shop/users",
+            "auth-secret-type": "auth-file", "auth-realm": "Staff only", "limit-rps": "5", "limit-connections": "2",
+            "limit-burst-multiplier": "1", "limit-whitelist": "10.0.0.0/8", "limit-allowlist": "::1",
+        ],
+        [
+            "auth-url": "https://login.shop.svc.cluster.local:8443/check?a=b", "auth-response-headers": "X-A,X-B",
+            "auth-signin": "https://login.test/start?rd=$scheme://$host$request_uri", "enable-global-auth": "false",
+            "limit-rpm": "5", "auth-tls-secret": "shop/ca", "auth-tls-verify-client": "off",
+        ],
+        [
+            "affinity": "cookie", "session-cookie-name": "route", "session-cookie-path": "/a", "canary": "false",
+            "session-cookie-domain": ".a.test", "session-cookie-samesite": "None", "session-cookie-secure": "true",
+            "session-cookie-max-age": "172800", "session-cookie-expires": "172800",
+        ],
+    ]
+
+    @Test("what is applied becomes keys that the configuration takes without a word", arguments: samples)
+    func applied(_ annotations: [String: String]) throws {
+        let outcome = try outcome(annotations)
+        #expect(outcome.faults == [])
+        #expect(outcome.whole != (try self.outcome([:]).whole))
+    }
+
+    @Test("each annotation that is applied has a sample, but for those of canaries")
+    func allAreTried() {
+        let applied = AnnotationTable.fates.filter { $0.value == .applied }.keys.filter { !$0.contains("canary-") }
+        #expect(Set(applied) == Set(Self.samples.flatMap(\.keys)))
+    }
+
+    @Test("without annotations an Ingress has the defaults of ingress-nginx")
+    func defaults() throws {
+        let outcome = try outcome([:])
+        let pool = try #require(outcome.whole.pools.first)
+        #expect(pool.name == "web.80@a.shop" && pool.origin == "ingress shop/a" && outcome.ports == ["shop/web:80"])
+        #expect(pool.timeouts.connect == .seconds(5) && pool.timeouts.response == .seconds(60))
+        #expect(outcome.routes.map(\.limits.bodySize) == [.bytes(1 << 20)] && outcome.faults == [])
+    }
+
+    @Test(
+        "a rule for who gets in that cannot be applied closes the routes, and says so",
+        arguments: [
+            ["whitelist-source-range": "10.0.0.0/8, office"], ["denylist-source-range": "10.0.0.0/33"],
+            ["auth-type": "digest", "auth-secret": "users"], ["auth-type": "basic"],
+            ["auth-type": "basic", "auth-secret": "missing"], ["auth-type": "basic", "auth-secret": "other/users"],
+            ["auth-url": "http://login.other.svc/"], ["auth-url": "http://192.0.2.1/"], ["auth-url": "login"],
+            ["auth-url": "http://login.shop.svc/$request_uri"], ["auth-tls-secret": "shop/ca"],
+            ["auth-url": "http://login.shop.svc/", "auth-type": "basic", "auth-secret": "users"],
+            ["configuration-snippet": "deny all;"], ["configuration-snippet": "if ($a) { return 403; }"],
+            ["configuration-snippet": "proxy_set_header X-User '';"], ["configuration-snippet": "deny all"],
+            ["server-snippet": "access_by_lua_block { ngx.exit(403) }"], ["enable-modsecurity": "true"],
+            ["configuration-snippet": String(repeating: "a {", count: 5_000)], ["ssl-passthrough": "true"],
+            ["rewrite-target": "/$unknown"], ["rewrite-target": "/${header:x}"], ["proxy-ssl-verify": "on"],
+        ]
+    )
+    func closing(_ annotations: [String: String]) throws {
+        let outcome = try outcome(annotations)
+        #expect(outcome.targets == ["503"] && outcome.whole.pools.isEmpty)
+        #expect(outcome.faults.contains { $0.contains("error") && $0.hasSuffix("routes answer 503") })
+    }
+
+    @Test(
+        "what has no effect is named, and the rest is served",
+        arguments: [
+            ("rate-limit", "10", "nobody is limited"), ("proxy-read-timeout", "60s", "without a unit"),
+            ("proxy-body-size", "8 MB", "a size such as 8m"), ("custom-http-errors", "404", "has no effect"),
+            ("ssl-redirect", "no", nil), ("enable-modsecurity", "false", nil), ("proxy-buffer-size", "8k", nil),
+            ("configuration-snippet", "add_header X-A '${map:a}';", "no effect with add_header"),
+            ("mirror-target", "http://copy.other.svc$request_uri", "is ignored"),
+        ] as [(String, String, String?)]
+    )
+    func lost(name: String, value: String, said: String?) throws {
+        let outcome = try outcome([name: value])
+        #expect(outcome.targets == ["web.80@a.shop"])
+        #expect(
+            outcome.faults.map { $0.contains("warning: \(name): ") && $0.contains(said ?? "") }
+                == (said == nil ? [] : [true])
+        )
+    }
+
+    @Test("with satisfy: any an allowed address needs no password, and a denied one gets in by neither")
+    func either() throws {
+        let outcome = try outcome(Self.samples[6])
+        #expect(outcome.targets == ["403", "web.80@a.shop", "web.80@a.shop"])
+        #expect(outcome.routes.map { $0.match.client?.ranges.count } == [1, 2, nil])
+        #expect(outcome.routes.map { $0.authentication != nil } == [false, false, true])
+        #expect(Set(outcome.routes.dropFirst().map(\.countedAs)) == ["ingress shop/a"])
+    }
+
+    @Test("the operator may let a service of another namespace, or another host, say who gets in")
+    func externalHosts() throws {
+        let keys = ", external_hosts: ['*.login.svc', login.test]"
+        #expect(try outcome(["auth-url": "http://a.login.svc:81/"], keys).ports == ["shop/web:80", "login/a:81"])
+        guard
+            case .service(let service) = try outcome(["auth-url": "https://login.test/a"], keys).routes[0]
+                .authentication
+        else {
+            Issue.record("no service is asked")
+            return
+        }
+        #expect(service.host == "login.test" && service.path == "/a")
+    }
+
+    @Test("no value of any annotation ends the process, or opens a route that asks for a password")
+    func anyValues() throws {
+        let names = AnnotationTable.fates.keys.sorted().filter {
+            !["auth-type", "auth-secret", "satisfy"].contains($0)
+        }
+        let values =
+            Self.samples.flatMap(\.values).sorted() + ["", "?", "$", "-1", "${", "a\nb", "\(Int.max)", "/", "é"]
+        var random = SeededGenerator(seed: 1)
+        for _ in 0..<400 {
+            var annotations = ["auth-type": "basic", "auth-secret": "users"]
+            for _ in 0..<4 {
+                annotations[names.randomElement(using: &random) ?? ""] = values.randomElement(using: &random)
+            }
+            for route in try outcome(annotations).routes where route.authentication == nil {
+                if case .pool = route.target { Issue.record("\(annotations) open a route") }
+            }
+        }
+    }
+}

@@ -1,0 +1,134 @@
+import ApusConfiguration
+import FoundationEssentials
+import Synchronization
+import Testing
+
+@testable import Kubernetes
+
+@Suite("Objects of an API server")
+struct ObjectTests {
+    private static let label = #", "labels": {"kubernetes.io/service-name": "web"}"#
+
+    @Test("endpoints become backends once each: ready ones, and those that terminate and serve as backups")
+    func endpoints() throws {
+        var world = try World()
+        let ports = #"[{"name": "dns", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80}]"#
+        try world.add(ServiceObject.self, "shop/web", #""spec": {"ports": \#(ports), "ipFamilies": ["IPv4", "IPv6"]}"#)
+        func slice(_ name: String, _ type: String, _ endpoints: String) throws {
+            let fields =
+                #""addressType": "\#(type)", "ports": [{"name": "http", "port": 8000}], "endpoints": [\#(endpoints)]"#
+            try world.add(EndpointSlice.self, "shop/\(name)", fields, metadata: Self.label)
+        }
+        try slice(
+            "one",
+            "IPv4",
+            """
+            {"addresses": ["10.0.0.1"], "zone": "a"}, {"addresses": ["10.0.0.2"], "conditions": {"ready": false}},
+            {"addresses": ["10.0.0.3"], "conditions": {"ready": false, "serving": true, "terminating": true}},
+            {"addresses": ["10.0.0.4"], "zone": "a", "hints": {"forZones": [{"name": "b"}]}}
+            """
+        )
+        try slice("twice", "IPv4", #"{"addresses": ["10.0.0.1"], "zone": "a"}"#)
+        try slice("six", "IPv6", #"{"addresses": ["fd00::1"]}"#)
+        let backends = ServicePort(service: "shop/web", port: .init(number: 80))
+            .backends(in: world.objects, by: try world.source)
+        #expect(backends.map(\.name) == ["10.0.0.1:8000", "10.0.0.3:8000", "10.0.0.4:8000"])
+        #expect(backends.map(\.backup) == [nil, 1, nil] && backends.map(\.zone) == ["a", nil, "b"])
+    }
+
+    @Test("endpoints and statuses change without a translation")
+    func cheapChanges() throws {
+        var world = try World()
+        try world.ingress("shop/a")
+        (world.objects.needsTranslation, world.objects.changedServices) = (false, [])
+        try world.add(EndpointSlice.self, "shop/one", #""addressType": "IPv4""#, metadata: Self.label)
+        var ingress = world.objects.ingresses["shop/a"]
+        ingress?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
+        world.objects.set(ingress, at: "shop/a")
+        #expect(!world.objects.needsTranslation && world.objects.changedServices == ["shop/web"])
+    }
+
+    @Test("of a Secret only certificates and hashes of passwords are kept")
+    func secrets() throws {
+        var world = try World()
+        try world.secret("shop/a", ["tls.key": "k", "alice": "$2y$05$x", "database": "password"])
+        #expect(world.objects.secrets["shop/a"]?.keys == ["alice", "tls.key"])
+    }
+
+    private static func object(_ name: String, version: Int) -> String {
+        #"{"metadata": {"name": "\#(name)", "resourceVersion": "\#(version)"}, "spec": {}}"#
+    }
+
+    @Test("a watch goes on from the last version, in whatever pieces that came, and lists anew where that is forgotten")
+    func watch() async throws {
+        let answers = [
+            #"{"metadata": {"continue": "a/b"}, "items": [\#(Self.object("a", version: 1)), {"metadata": 1}]}"#,
+            #"{"metadata": {"resourceVersion": "2"}, "items": [\#(Self.object("b", version: 2))]}"#,
+            #"{"type": "DELETED", "object": \#(Self.object("a", version: 3))}\#n"#
+                + #"{"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "7"}}}\#n{"type": "ADDED", "obj"#,
+            #"{"type": "ERROR", "object": {"code": 410, "message": "too old"}}\#n"#,
+            #"{"metadata": {"resourceVersion": "9"}, "items": [\#(Self.object("c", version: 8))]}"#,
+        ]
+        let store = ObjectStore()
+        let count = Atomic(0)
+        let (asked, tell) = AsyncStream.makeStream(of: (url: String, known: [String]).self)
+        var source = KubernetesSource(listeners: [])
+        source.tokenFile = "/dev/null"
+        let server = APIServer(source, variable: { _ in nil }) { request throws(APIFailure) in
+            tell.yield((request.url, store.objects.classes.keys.sorted()))
+            let number = count.add(1, ordering: .relaxed).oldValue
+            guard number < answers.count else { throw APIFailure("is away") }
+            guard let piece = request.piece else { return (200, Array(answers[number].utf8)) }
+            for byte in answers[number].utf8 { piece([byte]) }
+            return (200, [])
+        }
+        let task = Task { await ObjectWatch<IngressClass>(store: store).follow(server) }
+        defer { task.cancel() }
+        var seen: [String] = []
+        for await (url, known) in asked.prefix(6) {
+            seen.append("\(url.split { "?&".contains($0) }.last ?? "") \(known.joined())")
+        }
+        let wanted = [
+            "limit=500 ", "continue=a%2Fb ", "resourceVersion=2 ab", "resourceVersion=7 b", "limit=500 b",
+            "resourceVersion=9 c",
+        ]
+        #expect(seen == wanted)
+    }
+
+    @Test("a member passes all objects on, page by page; they do not replace what the server tells")
+    func members() async throws {
+        var world = try World()
+        for number in 0..<300 { try world.secret("shop/s\(number)", ["tls.crt": String(repeating: "c", count: 2_000)]) }
+        let (one, other) = (ObjectStore(), ObjectStore())
+        one.replace(Array(world.objects.secrets.values), isFromServer: true)
+        var pages = 0
+        let isCopied = await ObjectWatch<Secret>(store: other).copy { key in
+            pages += 1
+            return ObjectWatch<Secret>(store: one).page(after: key)
+        }
+        #expect(isCopied && pages > 3 && other.objects.secrets == world.objects.secrets && !other.isLive(["secrets"]))
+        one.replace([Secret](), isFromServer: false)
+        #expect(one.objects.secrets.count == 300)
+    }
+
+    @Test("manifests are read as people keep them: several in a file, in lists, of other kinds and old versions")
+    func manifests() {
+        let rules = "rules: [{host: a.test, http: {paths: [{backend: {service: {name: w, port: {number: 80}}}}]}}]"
+        let head = "apiVersion: networking.k8s.io/v1, kind: Ingress"
+        let text = """
+            \u{FEFF}--- # first
+            {\(head), metadata: {name: a, creationTimestamp: null}, spec: {\(rules)}, status: {loadBalancer: {}}}
+            ---
+            kind: Service
+            ---
+            items: [{\(head), metadata: {name: b}, spec: {ingressClassName: alb}}, {kind: Ingress, metadata: {name: c}}]
+            ---
+            a: "
+            """
+        var review = IngressReview()
+        let errors = review.read(Array(text.replacing("\n", with: "\r\n").utf8), file: "a.yaml")
+        #expect(errors.count == 1 && errors[0].hasPrefix("a.yaml:8: error: "))
+        let findings = review.findings { _ in nil }
+        #expect(findings.map { "\($0.name) \($0.faults.count)" } == ["default/a 0", "default/b 1", "default/c 1"])
+    }
+}

@@ -1,0 +1,95 @@
+import ApusConfiguration
+import Base
+import FoundationEssentials
+import Testing
+
+@testable import Kubernetes
+
+/// Objects of an API server, and the configuration that a node makes of them.
+struct World {
+    var objects = KnownObjects()
+    private let file: Configuration
+    private var translator: IngressTranslator
+    private var merger = PartMerger()
+
+    /// `keys`: More keys of the section `kubernetes`, each behind a comma.
+    init(_ keys: String = "", tls: String = "{}", top: String = "") throws {
+        let yaml = """
+            listeners: {http: {address: "0.0.0.0:80"}, https: {address: "0.0.0.0:443", tls: \(tls)}}
+            kubernetes: {listener: [http, https], config_map: apus/nginx\(keys)}
+            \(top)
+            """
+        file = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
+        translator = IngressTranslator(try #require(file.kubernetes)) { _ in nil }
+    }
+
+    var source: KubernetesSource { get throws { try #require(file.kubernetes) } }
+
+    /// Adds an object; `fields`: JSON of all but its metadata.
+    mutating func add<Object: APIObject>(_ type: Object.Type, _ key: String, _ fields: String, metadata: String = "")
+        throws
+    {
+        let names = key.split(separator: "/")
+        let namespace = names.count > 1 ? #", "namespace": "\#(names[0])""# : ""
+        let json = #"{"metadata": {"name": "\#(names[names.count - 1])"\#(namespace)\#(metadata)}, \#(fields)}"#
+        objects.set(try JSONDecoder().decode(Object.self, from: Data(json.utf8)), at: key)
+    }
+
+    /// Adds an Ingress that is younger than all before it, with one path for the Service `web` of its namespace.
+    mutating func ingress(
+        _ key: String,
+        _ annotations: [String: String] = [:],
+        host: String = "a.test",
+        path: String = "/",
+        spec: String = #""ingressClassName": "nginx""#
+    ) throws {
+        let all = Dictionary(uniqueKeysWithValues: annotations.map { (IngressAnnotations.prefix + $0, $1) })
+        let written = String(decoding: try JSONEncoder().encode(all), as: UTF8.self)
+        let backend = #"{"service": {"name": "web", "port": {"number": 80}}}"#
+        let paths = #"[{"path": "\#(path)", "pathType": "Prefix", "backend": \#(backend)}]"#
+        try add(
+            Ingress.self,
+            key,
+            #""spec": {\#(spec), "rules": [{"host": "\#(host)", "http": {"paths": \#(paths)}}]}"#,
+            metadata:
+                #", "annotations": \#(written), "creationTimestamp": "\#(2_000 + objects.ingresses.count)-01-01T00:00:00Z""#
+        )
+        try add(ServiceObject.self, "\(key.prefix { $0 != "/" })/web", #""spec": {"ports": [{"port": 80}]}"#)
+    }
+
+    mutating func secret(_ key: String, _ data: [String: String]) throws {
+        let encoded = try JSONEncoder().encode(data.mapValues { Base64.text(of: Array($0.utf8)) })
+        try add(Secret.self, key, #""data": \#(String(decoding: encoded, as: UTF8.self))"#)
+    }
+
+    struct Outcome {
+        var whole: Configuration
+        var faults: [String]
+        var ports: Set<String>
+
+        /// Those of the listener with TLS, which has no redirects to itself.
+        var routes: [Route] { whole.listeners[1].routes }
+
+        /// Where each leads: to a pool by its name, or to a status.
+        var targets: [String] {
+            routes.map { route in
+                switch route.target {
+                case .pool(let index): whole.pools[index].name
+                case .respond(let answer): "\(answer.status)"
+                case .redirect(let redirect): "\(redirect.status)"
+                case .split, .named: "split"
+                }
+            }
+        }
+    }
+
+    mutating func join() -> Outcome {
+        let outcome = translator.translate(objects, for: IngressSite.Listener.all(of: file))
+        let (whole, faults) = merger.join(outcome.state.parts, to: file, checkRegex: { _ in nil })
+        return Outcome(
+            whole: whole,
+            faults: (outcome.state.faults + faults).map(\.description),
+            ports: Set(outcome.ports.map(\.name))
+        )
+    }
+}
