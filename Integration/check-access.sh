@@ -18,7 +18,7 @@ OAUTH2_PROXY=${APUS_OAUTH2_PROXY:-$PROGRAMS/oauth2-proxy/bin/oauth2-proxy}
 if [[ ${1:-} != --inside ]]; then
     require_packages apache2-utils chromium chromium-driver curl iproute2 jq openssl python3 util-linux
     require_python "$PROGRAMS/site" django==5.2.20 django-oauth-toolkit==3.4.2 gunicorn==27.0.1
-    [[ -n ${APUS_OAUTH2_PROXY:-} ]] || require_program "$PROGRAMS/oauth2-proxy" oauth2-proxy 7.15.1
+    [[ -n ${APUS_OAUTH2_PROXY:-} ]] || require_program "$PROGRAMS/oauth2-proxy" oauth2-proxy oauth2-proxy=7.15.1
     build_apus
 fi
 enter_own_network "${BASH_SOURCE[0]}" "$@"

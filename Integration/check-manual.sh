@@ -165,12 +165,14 @@ is_run_elsewhere() {
         'apus certificates renew '*) ;;
         # Integration/check-container.sh
         'cd Packaging/container' | *Packaging/container/build.sh* | 'docker run '* | 'docker compose '* | 'kubectl '*) ;;
+        # Integration/check-kubernetes.sh
+        'helm install apus '*) ;;
         # The site of Integration/compose.sh, which has scenarios of its own; a test compares names and ports.
         *Integration/compose* | 'curl http://127.0.0.1:'* | 'xdg-open '* | 'docker '* | 'docker-compose '*) ;;
         # Integration/check-long.sh
         *Integration/check-upgrade.sh*) ;;
         # Measurements, which take too long.
-        *Integration/bench* | *Integration/check-scale.sh*) ;;
+        *Integration/bench* | *Integration/check-scale.sh* | *Integration/check-kubernetes.sh*) ;;
         *) return 1 ;;
     esac
 }

@@ -95,12 +95,12 @@ require_python() {
 }
 
 # Installs a program that conda-forge has and Debian has not, for this and later runs, as FOLDER/bin/NAME.
-# require_program FOLDER NAME VERSION
+# require_program FOLDER NAME PACKAGE=VERSION...
 require_program() {
     [[ -x $1/bin/$2 ]] && return
     command -v micromamba >/dev/null || die "micromamba is missing, which installs $2 from conda-forge"
-    log "installing $2 $3"
-    micromamba create --yes --quiet --prefix "$1" --channel conda-forge "$2=$3" >&2 || die "$2 could not be installed"
+    log "installing ${*:3}"
+    micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:3}" >&2 || die "$2 could not be installed"
 }
 
 # Puts `swift` on the PATH, or says what to do.

@@ -112,7 +112,7 @@ tell_vault() {
 # Orders from HashiCorp Vault.
 check_vault() {
     local AUTHORITY AUTHORITY_CA=$WORK/vault/vault-ca.pem ISSUER=Vault kind=root
-    [[ -n ${APUS_VAULT:-} ]] || require_program "$VAULT_HOME" vault "$VAULT_VERSION"
+    [[ -n ${APUS_VAULT:-} ]] || require_program "$VAULT_HOME" vault "vault=$VAULT_VERSION"
     enter_hosts 80
     start_entrance x y z
     start_knowing vault "${APUS_VAULT:-$VAULT_HOME/bin/vault}" server -dev -dev-tls -dev-tls-cert-dir="$WORK/vault" \

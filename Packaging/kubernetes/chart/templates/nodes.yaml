@@ -1,0 +1,94 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  {{- include "apus.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name }}-members
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {{ include "apus.labels" . }}
+  template:
+    metadata:
+      labels: {{ include "apus.labels" . }}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9903"
+        # Another apus.yaml replaces the pods, one after the other.
+        checksum/configuration: {{ include "apus.configuration" . | sha256sum }}
+    spec:
+      serviceAccountName: {{ .Release.Name }}
+      # Longer than drain.notice and drain.deadline together.
+      terminationGracePeriodSeconds: 45
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        # Otherwise each start would let the group read keys that are the user's alone.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+        - maxSkew: 1
+          topologyKey: {{ . }}
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{ include "apus.labels" $ }}
+        {{- end }}
+      initContainers:
+        - name: prepare
+          {{- include "apus.container" . | nindent 10 }}
+          args: [prepare-pod, --secret={{ .Release.Name }}-key, --node=$(NODE_NAME), /run/apus]
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          volumeMounts:
+            - {name: run, mountPath: /run/apus}
+      containers:
+        - name: apus
+          {{- include "apus.container" . | nindent 10 }}
+          args: [run]
+          ports:
+            - {name: http, containerPort: 8080}
+            - {name: https, containerPort: 8443}
+            - {name: health, containerPort: 9902}
+            - {name: metrics, containerPort: 9903}
+            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 2
+            failureThreshold: 2
+          livenessProbe:
+            httpGet: {path: /livez, port: health}
+            periodSeconds: 10
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: configuration, mountPath: /etc/apus, readOnly: true}
+            - {name: run, mountPath: /run/apus}
+            - {name: state, mountPath: /var/lib/apus}
+      volumes:
+        - {name: configuration, configMap: {name: {{ .Release.Name }}}}
+        - {name: run, emptyDir: {medium: Memory}}
+        {{- if not .Values.storage.enabled }}
+        - {name: state, emptyDir: {}}
+        {{- end }}
+  {{- if .Values.storage.enabled }}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.class }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+  {{- end }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  {{- include "apus.metadata" . | nindent 2 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{ include "apus.labels" . }}

@@ -1,0 +1,34 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}
+  {{- include "apus.metadata" . | nindent 2 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  {{- if ne .Values.service.type "ClusterIP" }}
+  # Keeps clients' addresses.
+  externalTrafficPolicy: Local
+  {{- end }}
+  selector: {{ include "apus.labels" . }}
+  ports:
+    {{- range $name, $port := .Values.service.ports }}
+    - {name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }}
+      {{- with dig "nodePorts" $name "" $.Values.service }}, nodePort: {{ . }}{{ end }}}
+    {{- end }}
+---
+# Where the nodes find one another, ready or not: a node is ready only when it has heard of the others.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-members
+  {{- include "apus.metadata" . | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{ include "apus.labels" . }}
+  ports:
+    - {name: gossip-udp, port: 7946, protocol: UDP}
+    - {name: gossip-tcp, port: 7946, protocol: TCP}

@@ -1,0 +1,251 @@
+# Apus as the controller for Ingresses of the class nginx; see docs/kubernetes.md. Packaging/render-ingress.sh writes this file.
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: apus
+  labels: {pod-security.kubernetes.io/enforce: restricted}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+---
+# The first pod puts the cluster's key here.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: apus-key
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+data:
+  apus.yaml: |
+    admin:
+      address: unix:/run/apus/admin.sock
+    cluster:
+      address: 0.0.0.0:7946
+      join:
+      - apus-members:7946
+      key_file: /run/apus/cluster.key
+    health:
+      address: '[::]:9902'
+    include: /run/apus/pod.yaml
+    kubernetes:
+      class: nginx
+      config_map: apus/apus-nginx
+      listener:
+      - http
+      - https
+      publish_service: apus/apus
+    listeners:
+      http:
+        address: '[::]:8080'
+      https:
+        address: '[::]:8443'
+        tls: {}
+    log:
+      access: stdout
+    metrics:
+      address: '[::]:9903'
+---
+# Keys of ingress-nginx's ConfigMap; nodes apply changes at once.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: apus-nginx
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+rules:
+  - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [list, watch]}
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
+  - {apiGroups: [""], resources: [services, secrets], verbs: [list, watch]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses/status], verbs: [patch]}
+  - {apiGroups: [""], resources: [events], verbs: [create]}
+  # A pod finds its zone there.
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: apus}
+subjects: [{kind: ServiceAccount, name: apus, namespace: apus}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [apus-nginx], verbs: [list, watch]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [apus-key], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: apus}
+subjects: [{kind: ServiceAccount, name: apus, namespace: apus}]
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+spec:
+  type: LoadBalancer
+  # Keeps clients' addresses.
+  externalTrafficPolicy: Local
+  selector: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+  ports:
+    - {name: http, port: 80, targetPort: http}
+    - {name: https, port: 443, targetPort: https}
+---
+# Where the nodes find one another, ready or not: a node is ready only when it has heard of the others.
+apiVersion: v1
+kind: Service
+metadata:
+  name: apus-members
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+  ports:
+    - {name: gossip-udp, port: 7946, protocol: UDP}
+    - {name: gossip-tcp, port: 7946, protocol: TCP}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: apus
+  namespace: apus
+  labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+spec:
+  replicas: 3
+  serviceName: apus-members
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9903"
+        # Another apus.yaml replaces the pods, one after the other.
+        checksum/configuration: 97965bb7fa2d9dfe60cfaa4e5a99bfca60c8ed4a2924d02dd4a89b1ee83209a4
+    spec:
+      serviceAccountName: apus
+      # Longer than drain.notice and drain.deadline together.
+      terminationGracePeriodSeconds: 45
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        # Otherwise each start would let the group read keys that are the user's alone.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: apus, app.kubernetes.io/instance: apus}
+      initContainers:
+        - name: prepare
+          image: apus:latest
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args: [prepare-pod, --secret=apus-key, --node=$(NODE_NAME), /run/apus]
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          volumeMounts:
+            - {name: run, mountPath: /run/apus}
+      containers:
+        - name: apus
+          image: apus:latest
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          args: [run]
+          ports:
+            - {name: http, containerPort: 8080}
+            - {name: https, containerPort: 8443}
+            - {name: health, containerPort: 9902}
+            - {name: metrics, containerPort: 9903}
+            - {name: gossip-udp, containerPort: 7946, protocol: UDP}
+            - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
+          readinessProbe:
+            httpGet: {path: /readyz, port: health}
+            periodSeconds: 2
+            failureThreshold: 2
+          livenessProbe:
+            httpGet: {path: /livez, port: health}
+            periodSeconds: 10
+          resources:
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 100m
+              memory: 96Mi
+          volumeMounts:
+            - {name: configuration, mountPath: /etc/apus, readOnly: true}
+            - {name: run, mountPath: /run/apus}
+            - {name: state, mountPath: /var/lib/apus}
+      volumes:
+        - {name: configuration, configMap: {name: apus}}
+        - {name: run, emptyDir: {medium: Memory}}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 1Gi}}
+---
+apiVersion: networking.k8s.io/v1
+kind: IngressClass
+metadata:
+  name: nginx
+spec:
+  controller: k8s.io/ingress-nginx

@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# Prints Packaging/kubernetes/ingress.yaml, which is the chart with its default values, for those who have kubectl alone.
+# Options are passed on to `helm template`.
+set -euo pipefail
+
+cat <<'YAML'
+# Apus as the controller for Ingresses of the class nginx; see docs/kubernetes.md. Packaging/render-ingress.sh writes this file.
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: apus
+  labels: {pod-security.kubernetes.io/enforce: restricted}
+YAML
+helm template apus "$(dirname "${BASH_SOURCE[0]}")/kubernetes/chart" --namespace apus "$@" | sed '/^# Source: /d; /^$/d'
