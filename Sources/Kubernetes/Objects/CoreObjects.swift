@@ -91,7 +91,7 @@ struct Secret: APIObject {
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.secrets }
 
     var metadata: ObjectMetadata
-    /// In Base64: only certificates, their keys, and hashes of passwords. Other secrets do not stay in a node's memory.
+    /// In Base64: only certificates, keys and hashes of passwords, so that other secrets do not stay in memory.
     private var data: [String: String]?
 
     init(from decoder: any Decoder) throws {
