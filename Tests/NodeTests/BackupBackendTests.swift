@@ -34,4 +34,27 @@ struct BackupBackendTests {
             for _ in 0..<20 { #expect(try node.get().text == "first") }
         }
     }
+
+    @Test("a backup whose first check ends before that of the other backend gets no work for it")
+    func atTheStart() async throws {
+        let spare = try Backend.answering(Answer.ok("spare"))
+        let first = try Backend { connection in
+            while let request = try connection.request() {
+                if request.target != "/check" { try connection.send(Answer.ok("first")) }
+            }
+        }
+        let yaml = """
+            listeners: {web: {address: "127.0.0.1:0", pool: main}}
+            pools:
+              main:
+                health_check: {path: /check, interval: 60s, timeout: 60s}
+                backends: [{address: "\(spare.address)", backup: true}, "\(first.address)"]
+            admin: {address: "127.0.0.1:0"}
+            """
+        try await serve(yaml: yaml, stopping: [first, spare]) { node async throws in
+            try await node.until(backend: spare.address, isUp: true)
+            #expect(try await node.admin("/v1/pools").text.contains(#""state":"unchecked""#))
+            for _ in 0..<20 { #expect(try node.get().text == "first") }
+        }
+    }
 }

@@ -316,9 +316,11 @@ package final class PoolSupervisor: @unchecked Sendable {
         for (index, isUsable) in rule.usable(self.backends.map(\.state)).enumerated() {
             self.backends[index].isUsable = isUsable
         }
-        let takesWork = self.backends.contains { $0.isUsable && $0.weight > 0 }
+        let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configured.backup).min()
         for index in self.backends.indices {
-            if !takesWork, self.backends[index].isBetterThanNone { self.backends[index].isUsable = true }
+            let standsIn =
+                tierInUse.map(self.backends[index].goesBefore(tier:)) ?? self.backends[index].isBetterThanNone
+            if standsIn { self.backends[index].isUsable = true }
             if self.backends[index].isLost { self.backends[index].isUsable = false }
         }
         if !self.backends.contains(where: \.isUsable) {

@@ -146,6 +146,13 @@ extension SupervisedBackend {
         }
     }
 
+    /// Whether it serves before its first check has ended, since a backup of that tier would get the work otherwise.
+    ///
+    /// At a start it is chance whose check ends first, and a standby database must not get writes by chance.
+    func goesBefore(tier: Int) -> Bool {
+        self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
+    }
+
     /// Failures in a row after which requests to a backend do not count as served.
     private static let failuresMax = 5
 
