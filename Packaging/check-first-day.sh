@@ -251,8 +251,10 @@ CONF
     COMMAND=$old run_command docs/moving.md
     expect_answer "nginx is back" 200 --header 'Host: shop.example' http://localhost/
     expect "  and Apus has no port" not_listening systemd
-    find_command docs/moving.md 'sudo systemctl disable --now nginx'
-    run_command docs/moving.md
+    expect "  nor would it take one at the next boot" on sh -c '! ls /etc/systemd/system/*.target.wants/apus[.-]* 2>/dev/null'
+    typed docs/moving.md 'sudo /usr/libexec/apus/hold-port https 443'
+    typed docs/moving.md 'sudo systemctl disable --now nginx'
+    expect_answer "Apus has the ports again" 200 --resolve shop.example:443:127.0.0.1 https://shop.example/
 }
 
 not_listening() {
