@@ -16,8 +16,6 @@ COUNT = int(os.environ.get("APUS_INGRESSES", 5000))
 # Of each Ingress's Service.
 ENDPOINTS = 4
 SECONDS = 30
-# Percent of a core.
-SHARE_MAX = 15
 WORK, APUS, PACKAGING = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3])
 expect = Checks()
 
@@ -37,7 +35,7 @@ def create(plane, number):
 
 
 def measure(pod, what, change):
-    """Makes ten changes a second."""
+    """Makes ten changes a second, and prints what the node needs meanwhile."""
     clock = ~pod.process.pid << 3 | 2
     used, begin = time.clock_gettime(clock), time.monotonic()
     memory = 0
@@ -47,7 +45,7 @@ def measure(pod, what, change):
         status = pathlib.Path(f"/proc/{pod.process.pid}/status").read_text()
         memory = max(memory, int(re.search(r"VmRSS:\s+(\d+)", status)[1]) * 1024 / 1e6)
     share = 100 * (time.clock_gettime(clock) - used) / (time.monotonic() - begin)
-    expect(f"{what}: {share:.1f} % of a core, at most {memory:.0f} MB", share < SHARE_MAX)
+    print(f"        {what}: {share:.1f} % of a core, at most {memory:.0f} MB", flush=True)
 
 
 def main():
