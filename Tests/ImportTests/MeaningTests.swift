@@ -249,6 +249,29 @@ import Testing
         #expect(imported.outcome.remarks.contains { $0.kind == .unserved })
     }
 
+    @Test("connections whose condition Apus refuses reach no later route, and a wrong name costs only itself")
+    func refusedStreams() throws {
+        let imported = try haproxy(
+            """
+            frontend tls
+                mode tcp
+                bind 127.0.0.1:443
+                use_backend one if { req.ssl_sni -i a.example b..example }
+                use_backend one if { src 10.0.0.0/255.0.255.0 }
+                default_backend two
+            backend one
+                mode tcp
+                server a 10.0.0.1:443
+            backend two
+                mode tcp
+                server b 10.0.0.2:443
+            """
+        )
+        #expect(imported.configuration.listeners[0].streams?.map(\.pool) == [0], "\(imported.yaml)")
+        #expect(imported.yaml.contains("match: {sni: a.example}"), "\(imported.yaml)")
+        #expect(imported.outcome.remarks.count { $0.kind == .unserved } == 1)
+    }
+
     @Test("groups of a rule for answers leave the path alone")
     func answerGroups() throws {
         let imported = try site(

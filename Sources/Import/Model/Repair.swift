@@ -78,23 +78,21 @@ struct Repair {
             return
         }
         let key = String(rest[rest.index(after: end)...].drop { $0 == "." })
-        if key.hasPrefix("match"), listener.kind == .http { return take(error, key, ofRoute: index, &listener.routes) }
+        guard listener.kind == .http else { return take(error, key, ofStreamRoute: index, &listener) }
+        if key.hasPrefix("match") { return take(error, key, ofRoute: index, &listener.routes) }
         var route = listener.routes[index]
         let comment =
             route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
             ?? self.comment(error)
-        if key.hasPrefix("match") || key.isEmpty {
+        if key.isEmpty {
             // A route that refuses requests goes on doing so without the condition. Any other one is left out: where its requests
             // should go instead is for people to say.
-            guard route.refuses, !route.match.isEmpty, listener.kind == .http else {
+            guard route.refuses, !route.match.isEmpty else {
                 listener.routes.remove(at: index)
                 listener.comments.append(comment)
                 return
             }
             route.match.remove(key)
-        } else if listener.kind != .http {
-            listener.routes.remove(at: index)
-            return
         } else if ["pool", "pools", "redirect", "respond", "files"].contains(where: key.hasPrefix) {
             route.target = WrittenRoute.status(501).target
             route.settings = Settings()
@@ -129,6 +127,31 @@ struct Repair {
             if !route.refuses { (route.target, route.settings) = (WrittenRoute.status(501).target, Settings()) }
         }
         routes[index] = route
+    }
+
+    /// Takes a route for connections or datagrams out, with all later ones, which would get its clients otherwise.
+    private func take(
+        _ error: ConfigurationError,
+        _ key: String,
+        ofStreamRoute index: Int,
+        _ listener: inout Site.Listener
+    ) {
+        let origin = listener.routes[index].origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
+        let problem = "\(key): \(error.message)"
+        let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        let names = listener.routes[index].match.serverNames
+        if let name, names.count > 1, names.indices.contains(name) {
+            // No client asks for a host that is no name, so the route stays for the others.
+            listener.routes[index].match.serverNames.remove(at: name)
+            listener.routes[index].comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
+        } else if key.hasPrefix("match.sni") {
+            listener.routes.remove(at: index)
+            listener.comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
+        } else {
+            listener.routes.removeSubrange(index...)
+            let advice = "\(problem); the later routes of this listener are left out, too"
+            listener.comments.append(remarks.add(.unserved, origin.directive, at: origin.place, advice))
+        }
     }
 
     /// Keys that keep clients out.
