@@ -7,8 +7,10 @@ package import Statistics
 package struct ControlSources: Sendable {
     /// The node as a whole.
     package var status: @Sendable () async -> StatusReport
-    /// Every pool, in the configuration's order, or only the one with a name: that costs what this pool does.
-    package var pools: @Sendable (_ name: String?) async -> [PoolReport]
+    /// Every pool, in the configuration's order.
+    package var pools: @Sendable () async -> [PoolReport]
+    /// The backends of a pool that have this name or come from this entry; nil when there is no such pool.
+    package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
     /// What is wrong with what others than the configuration file add.
     package var faults: @Sendable () -> [OriginFault]
     /// Every member of the cluster that is remembered, this node included, by name; this node alone without a cluster.
@@ -52,7 +54,8 @@ package struct ControlSources: Sendable {
     /// Gathers the functions; commands that none is given for are refused.
     package init(
         status: @escaping @Sendable () async -> StatusReport,
-        pools: @escaping @Sendable (_ name: String?) async -> [PoolReport],
+        pools: @escaping @Sendable () async -> [PoolReport],
+        backends: @escaping @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?,
         faults: @escaping @Sendable () -> [OriginFault] = { [] },
         members: @escaping @Sendable () async -> [MemberReport] = { [] },
         overview: @escaping @Sendable (OverviewQuestion) async -> Overview? = { _ in nil },
@@ -79,6 +82,7 @@ package struct ControlSources: Sendable {
     ) {
         self.status = status
         self.pools = pools
+        self.backends = backends
         self.faults = faults
         self.members = members
         self.overview = overview

@@ -42,10 +42,8 @@ extension Node {
                     cluster: await cluster?.report()
                 )
             },
-            pools: { name in
-                guard let name else { return await Self.report(proxy, discovery, readiness).pools }
-                return await proxy.report(ofPool: name).map { [$0] } ?? []
-            },
+            pools: { await Self.report(proxy, discovery, readiness).pools },
+            backends: { pool, name in await proxy.report(ofBackend: name, in: pool) },
             faults: { observer.faults.withLockedValue { $0 } },
             members: {
                 if let cluster { return await cluster.report().members.map { MemberReport($0) } }
@@ -113,16 +111,16 @@ extension Node {
         cluster: ClusterService
     ) async -> CommandOutcome {
         let (subject, value) = (command.subject, command.value)
-        let pool = await proxy.report(ofPool: command.pool)
         // A decision about an entry with several addresses holds for all of them.
-        var isKnown = pool?.backends.contains { $0.name == command.backend || $0.entry == command.backend } ?? false
+        let backends = await proxy.report(ofBackend: command.backend, in: command.pool)
+        var isKnown = backends?.isEmpty == false
         // What was decided about a backend that has gone since can be taken back all the same.
         if !isKnown, value == nil {
             isKnown = await cluster.decisions().contains { $0.subject == subject }
         }
         guard isKnown else {
             return .missing(
-                pool == nil
+                backends == nil
                     ? "no pool is named \(command.pool)"
                     : "pool \(command.pool) has no backend named \(command.backend)"
             )

@@ -49,25 +49,6 @@ package struct PoolReport: Sendable, Equatable {
     /// How many backends are in each state.
     package var states: [String: Int] { backends.reduce(into: [:]) { $0[$1.state.rawValue, default: 0] += 1 } }
 
-    /// What a command names: a backend, or an entry with several addresses as if it were one.
-    ///
-    /// An entry is draining when all of its addresses are, and otherwise what the first of the others is.
-    package func backend(named name: String) -> BackendReport? {
-        if let backend = backends.first(where: { $0.name == name }) { return backend }
-        let parts = backends.filter { $0.entry == name }
-        guard var whole = parts.first(where: { $0.state != .draining }) ?? parts.first else { return nil }
-        whole.name = name
-        whole.entry = nil
-        whole.address = parts.map(\.address).joined(separator: ", ")
-        whole.inFlight.local = parts.reduce(0) { $0 + $1.inFlight.local }
-        whole.inFlight.cluster = parts.reduce(0) { $0 + $1.inFlight.cluster }
-        whole.counts.requests = parts.reduce(0) { $0 + $1.counts.requests }
-        whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
-        whole.keepsSessions = parts.contains(where: \.keepsSessions)
-        whole.sessionsEnd = parts.compactMap(\.sessionsEnd).max()
-        return whole
-    }
-
     /// A list that a pool gets backends from.
     package struct Source: Sendable, Equatable {
         /// `host`, `srv`, `file` or `url`.
@@ -104,5 +85,26 @@ package struct Histogram: Sendable, Equatable {
         self.bounds = bounds
         self.counts = counts
         self.sum = sum
+    }
+}
+
+extension [BackendReport] {
+    /// What a command names: a backend, or an entry with several addresses as if it were one.
+    ///
+    /// An entry is draining when all of its addresses are, and otherwise what the first of the others is.
+    package func named(_ name: String) -> BackendReport? {
+        if let backend = self.first(where: { $0.name == name }) { return backend }
+        let parts = self.filter { $0.entry == name }
+        guard var whole = parts.first(where: { $0.state != .draining }) ?? parts.first else { return nil }
+        whole.name = name
+        whole.entry = nil
+        whole.address = parts.map(\.address).joined(separator: ", ")
+        whole.inFlight.local = parts.reduce(0) { $0 + $1.inFlight.local }
+        whole.inFlight.cluster = parts.reduce(0) { $0 + $1.inFlight.cluster }
+        whole.counts.requests = parts.reduce(0) { $0 + $1.counts.requests }
+        whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
+        whole.keepsSessions = parts.contains(where: \.keepsSessions)
+        whole.sessionsEnd = parts.compactMap(\.sessionsEnd).max()
+        return whole
     }
 }

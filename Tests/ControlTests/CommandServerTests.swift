@@ -27,10 +27,14 @@ private final class Commands: Sendable {
                 return outcome
             }
         )
-        let pools = sources.pools
-        sources.pools = { name in
-            self.names.withLock { $0.append(name) }
-            return await pools(name)
+        let (pools, backends) = (sources.pools, sources.backends)
+        sources.pools = {
+            self.names.withLock { $0.append(nil) }
+            return await pools()
+        }
+        sources.backends = { pool, name in
+            self.names.withLock { $0.append(pool) }
+            return await backends(pool, name)
         }
         return sources
     }

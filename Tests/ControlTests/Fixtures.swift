@@ -83,7 +83,10 @@ enum Fixtures {
     ) -> ControlSources {
         ControlSources(
             status: { status },
-            pools: { name in pools.filter { name == nil || $0.name == name } },
+            pools: { pools },
+            backends: { pool, name in
+                pools.first { $0.name == pool }?.backends.filter { $0.name == name || $0.entry == name }
+            },
             members: { members },
             override: override,
             nodeDrain: nodeDrain,

@@ -78,16 +78,16 @@ struct ReportShapeTests {
             pool.backends[index].name += "-of-app"
             pool.backends[index].entry = "app:80"
         }
-        #expect(pool.backend(named: "one") == pool.backends[0])
-        #expect(pool.backend(named: "two-of-app") == pool.backends[3])
-        #expect(pool.backend(named: "app") == nil)
-        let whole = try #require(pool.backend(named: "app:80"))
+        #expect(pool.backends.named("one") == pool.backends[0])
+        #expect(pool.backends.named("two-of-app") == pool.backends[3])
+        #expect(pool.backends.named("app") == nil)
+        let whole = try #require(pool.backends.named("app:80"))
         #expect(whole.counts.requests == pool.backends[2].counts.requests + pool.backends[3].counts.requests)
         #expect(whole.state == .up)
         pool.backends[2].state = .draining
-        #expect(pool.backend(named: "app:80")?.state == pool.backends[3].state)
+        #expect(pool.backends.named("app:80")?.state == pool.backends[3].state)
         pool.backends[3].state = .draining
-        #expect(pool.backend(named: "app:80")?.state == .draining)
+        #expect(pool.backends.named("app:80")?.state == .draining)
     }
 
     @Test("a list that backends come from has every key")

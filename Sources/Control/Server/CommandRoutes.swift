@@ -66,10 +66,10 @@ enum CommandRoutes {
         guard let target = try BackendPath(request.path) else { throw Refusal.noSuchPath(request.path) }
         let command = try CommandBody.command(request.body, about: target)
         // A decision can be taken back even when its backend is gone: it would apply again when the backend returns.
-        if !command.change.isReset { _ = try find(target, in: await sources.pools(target.pool)) }
+        if !command.change.isReset { _ = try await find(target, in: sources) }
         let outcome = await sources.override(command)
         try check(outcome)
-        let backend = try? find(target, in: await sources.pools(target.pool))
+        let backend = try? await find(target, in: sources)
         let decision = await sources.decisions().first {
             $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reported
         }
@@ -96,13 +96,13 @@ enum CommandRoutes {
         }
     }
 
-    private static func find(_ target: BackendPath, in pools: [PoolReport]) throws(Refusal) -> BackendReport {
-        guard let pool = pools.first(where: { $0.name == target.pool }) else {
+    private static func find(_ target: BackendPath, in sources: ControlSources) async throws(Refusal) -> BackendReport {
+        guard let backends = await sources.backends(target.pool, target.backend) else {
             throw Refusal(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
         }
-        guard let found = pool.backend(named: target.backend) else {
+        guard let found = backends.named(target.backend) else {
             let name = target.backend.prefix(128)
-            throw Refusal(.notFound, "no backend of the pool \"\(pool.name)\" is named \"\(name)\"")
+            throw Refusal(.notFound, "no backend of the pool \"\(target.pool)\" is named \"\(name)\"")
         }
         return found
     }

@@ -19,7 +19,7 @@ enum ControlRoutes {
             get("/v1/members") { try .json(MembersDocument(members: await sources.members())) },
             get("/v1/pools") {
                 let faults = sources.faults()
-                return try .json(PoolsDocument(pools: await sources.pools(nil), faults: faults.isEmpty ? nil : faults))
+                return try .json(PoolsDocument(pools: await sources.pools(), faults: faults.isEmpty ? nil : faults))
             },
             get("/v1/additions") { try .json(AdditionsDocument(additions: await sources.additions())) },
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },

@@ -52,6 +52,14 @@ extension ProxyServer {
         }
     }
 
+    /// Some backends of one pool.
+    private struct Selection: Sendable {
+        let pool: String
+        let backends: Set<ObjectIdentifier>
+
+        func contains(_ backend: BackendShared) -> Bool { self.backends.contains(ObjectIdentifier(backend)) }
+    }
+
     /// What one event loop counted.
     ///
     /// The loop itself only copies: its requests would have to wait while counts of thousands of backends are added up.
@@ -67,10 +75,10 @@ extension ProxyServer {
         let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
         let exchanges: Int
 
-        /// `name`: The only pool that is wanted, and nothing else then; nil for all.
-        init(_ worker: Worker, pool name: String?) {
-            self.pools = worker.pools.filter { name == nil || $0.settings.name == name }.map { pool in
-                let backends = pool.backends.map { backend in
+        /// `only`: Nil for everything.
+        init(_ worker: Worker, only: Selection?) {
+            self.pools = worker.pools.filter { only == nil || $0.settings.name == only?.pool }.map { pool in
+                let backends = pool.backends.filter { only?.contains($0.shared) ?? true }.map { backend in
                     LoopBackendCounts(
                         backend: backend.shared,
                         pool: pool.settings.name,
@@ -83,7 +91,7 @@ extension ProxyServer {
                 let (metrics, former) = (pool.metrics, pool.formerCounts)
                 return Pool(name: pool.settings.name, metrics: metrics, former: former, backends: backends)
             }
-            let listeners = name == nil ? worker.listeners : []
+            let listeners = only == nil ? worker.listeners : []
             self.listeners = listeners.map { ($0.name, $0.metrics, $0.streamCounters.totals) }
             self.exchanges = worker.exchangeCount
         }
@@ -170,23 +178,26 @@ extension ProxyServer {
         return report
     }
 
-    /// One pool of ``report()``, at the cost of that pool; nil when none has this name.
-    package func report(ofPool name: String) async -> PoolReport? {
+    /// The backends of ``report()`` that have this name or come from this entry; nil when no pool has that name.
+    ///
+    /// It leaves the pool's other backends out, so that a command is quick in a large pool, too.
+    package func report(ofBackend name: String, in pool: String) async -> [BackendReport]? {
         let supervisors = self.state.withLockedValue { $0.supervisors }
-        guard let supervisor = supervisors.first(where: { $0.shared.settings.name == name }) else { return nil }
-        var counts = await self.counts(of: name)
-        guard let supervision = try? await self.controlLoop.submit({ Supervision(supervisor) }).get() else {
-            return nil
-        }
-        counts.part(except: [supervision.roster])
-        return Self.pool(supervisor.shared, counts, supervision)
+        guard let supervisor = supervisors.first(where: { $0.shared.settings.name == pool }),
+            let supervision = try? await self.controlLoop.submit({ Supervision(supervisor) }).get()
+        else { return nil }
+        func isMeant(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
+        let roster = supervision.roster
+        let meant = zip(roster.configured, roster.backends).filter { isMeant($0.0) }.map { ObjectIdentifier($0.1) }
+        let counts = await self.counts(of: Selection(pool: pool, backends: Set(meant)))
+        return Self.backends(counts, supervision, where: isMeant)
     }
 
-    /// What all event loops counted; `pool`: the only pool that is wanted, and nothing else then; nil for all.
-    private func counts(of pool: String?) async -> LoopCounts {
+    /// What all event loops counted; `only`: nil for everything.
+    private func counts(of only: Selection?) async -> LoopCounts {
         var counts = LoopCounts()
         for worker in self.workers {
-            let part = try? await worker.eventLoop.submit { LoopPart(worker, pool: pool) }.get()
+            let part = try? await worker.eventLoop.submit { LoopPart(worker, only: only) }.get()
             if let part { counts.add(part) }
         }
         return counts
@@ -227,7 +238,7 @@ extension ProxyServer {
         pool.algorithm = shared.settings.algorithm.rawValue
         pool.origin = shared.pool.origin
         pool.tls = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
-        pool.backends = Self.backends(counts, supervision)
+        pool.backends = Self.backends(counts, supervision) { _ in true }
         pool.former = .init(counts.former[pool.name] ?? BackendCounts(), supervision.formerChecks)
         pool.waiting = shared.waiting + shared.outage.waiting
         pool.add(counts.pools[pool.name] ?? PoolMetrics())
@@ -235,11 +246,15 @@ extension ProxyServer {
     }
 
     /// The backends of the present list, then those that have left it and still have work.
-    private static func backends(_ counts: LoopCounts, _ supervision: Supervision) -> [BackendReport] {
+    private static func backends(
+        _ counts: LoopCounts,
+        _ supervision: Supervision,
+        where isWanted: (Pool.Backend) -> Bool
+    ) -> [BackendReport] {
         let (roster, now) = (supervision.roster, WallClock.milliseconds)
         // The time of day at which the monotonic clock was 0.
         let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
-        let present = roster.backends.indices.map { index in
+        let present = roster.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
             var backend = BackendReport(roster.configured[index], roster.backends[index])
             let sum = counts.backends[ObjectIdentifier(roster.backends[index])]
             let known = supervision.backends[index]
@@ -271,7 +286,7 @@ extension ProxyServer {
         }
         let names = Set(present.map(\.name))
         return present
-            + supervision.leaving.filter { !names.contains($0.shared.name) }.map { leaving in
+            + supervision.leaving.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map { leaving in
                 var backend = BackendReport(leaving.configured, leaving.shared)
                 backend.traffic.inFlight = UInt32(clamping: backend.inFlight.local)
                 return backend

@@ -61,7 +61,7 @@ struct DrainCommand: ParsableCommand {
         while true {
             let unheard = try admin.unheard(since: ContinuousClock.now - start)
             let pools = try admin.ask { try $0.pools() }
-            let found = pools.first { $0.name == target.pool }?.backend(named: target.backend)
+            let found = pools.first { $0.name == target.pool }?.backends.named(target.backend)
             let now = ContinuousClock.now - start
             switch drain.saw(found, unheard: unheard, now: now) {
             case .idle:
@@ -109,7 +109,7 @@ private struct SessionsOfMembers {
         asked = now
         let overview = try? admin.ask { try $0.cluster() }
         let pool = overview?.report.pools.first { $0.name == target.pool }
-        number = pool?.backend(named: target.backend).map { $0.sessions?.number ?? 0 }
+        number = pool?.backends.named(target.backend).map { $0.sessions?.number ?? 0 }
         return number
     }
 }
