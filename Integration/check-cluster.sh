@@ -251,7 +251,7 @@ check_attack() {
     ticks_after=$(cpu_ticks "${PID[a]}" | awk '{ print $1 + $2 }')
     after=$(admin a /v1/members | jq --compact-output '[.members[] | {name, state, address}]')
     expect "an attacker's packets change nothing: $sent" test "$before" = "$after"
-    expect "and cost less than a third of a core ($((ticks_after - ticks_before)) ticks in 7 s)" \
+    expect_timed "and cost less than a third of a core ($((ticks_after - ticks_before)) ticks in 7 s)" \
         test "$((ticks_after - ticks_before))" -lt 230
     expect "they are counted" jq --exit-status --null-input "$(admin a /metrics |
         awk '/^apus_cluster_packets_total/ && /outcome="(malformed|foreign|bad_seal|replayed|oversized|unknown_key|unsealed)"/ { sum += $NF }
@@ -291,7 +291,7 @@ check_cost() {
     sleep 20
     after="$(cpu_ticks "${PID[a]}" | awk '{ print $1 + $2 }') $(cpu_ticks "${PID[alone]}" | awk '{ print $1 + $2 }')"
     with=$((${after% *} - ${before% *})) without=$((${after#* } - ${before#* }))
-    expect "3 nodes, 20 backends: the cluster takes $with - $without ticks in 20 s, at most 40 (2 % of a core)" \
+    expect_timed "3 nodes, 20 backends: the cluster takes $with - $without ticks in 20 s, at most 40 (2 % of a core)" \
         test "$((with - without))" -le 40
     stop_all
 }

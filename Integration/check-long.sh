@@ -30,7 +30,10 @@ needed_step "release build" build_apus
 export APUS
 # The limit is far above the noise, so it is only exceeded when every request has become slower.
 step "speed at a glance" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
-step "all that is stated as a limit" "$APUS_ROOT/Integration/check-scale.sh"
+step "times of a cluster" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
+step "times of the page" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
+step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
+step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
 step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$APUS_RELEASED"
 needed_step "the package" build_package

@@ -145,6 +145,7 @@ watch_page() {
         case $line in
             do:*) answer_event "${line#do: }" >&"${CHECK[1]}" ;;
             ok*) pass "${line#ok }" ;;
+            slow*) echo "$line" ;;
             *) fail "${line#FAILED }" ;;
         esac
     done
@@ -203,7 +204,7 @@ check_cost() {
     after=$(cpu_ticks "$STARTED") end=$(date +%s%3N)
     number=$(awk -v before="$before" -v after="$after" -v ticks="$ticks" -v ms=$((end - begin)) \
         'BEGIN { split(before, x); split(after, y); printf "%.2f", (y[1] + y[2] - x[1] - x[2]) * 100000 / ticks / ms }')
-    expect "a node with 1,000 backends that nobody looks at needs less than 1 % of a core, all in all ($number %)" \
+    expect_timed "a node with 1,000 backends that nobody looks at needs less than 1 % of a core, all in all ($number %)" \
         awk -v used="$number" 'BEGIN { exit !(used < 1) }'
     begin=$(date +%s%3N)
     admin large /v1/cluster >"$WORK/large.json"

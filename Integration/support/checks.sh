@@ -22,6 +22,18 @@ expect() {
     if "$@" >/dev/null; then pass "$name"; else fail "$name"; fi
 }
 
+# A check whose result depends on how busy the machine is. It fails only with APUS_TIMED=1; otherwise a miss is printed as "slow".
+# expect_timed NAME COMMAND...
+expect_timed() {
+    if [[ -n ${APUS_TIMED:-} ]]; then
+        expect "$@"
+    elif "${@:2}" >/dev/null; then
+        pass "$1"
+    else
+        printf 'slow    %s\n' "$1"
+    fi
+}
+
 # expect_status NAME STATUS CURL-OPTIONS...
 expect_status() {
     local name=$1 wanted=$2 got

@@ -99,8 +99,8 @@ time_until_all_say() {
     python3 "$SUPPORT/await_backend.py" "$seconds" "$backend" "$key" "$value" "${sockets[@]}" 2>/dev/null || echo never
 }
 
-# The check $1 passes when time $2 (of time_until) is at most $3 ms.
+# The check $1 fails when time $2 (of time_until) is `never`; its goal is $3 ms, as for expect_timed.
 expect_within() {
     local name="$1: $2 ms, at most $3"
-    if [[ $2 != never ]] && (($2 <= $3)); then pass "$name"; else fail "$name"; fi
+    if [[ $2 == never ]]; then fail "$name"; else expect_timed "$name" test "$2" -le "$3"; fi
 }

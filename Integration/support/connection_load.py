@@ -128,7 +128,7 @@ print(
             "p50_ms": quantile(0.5),
             "p99_ms": quantile(0.99),
             "max_ms": quantile(1),
-            "slow": sum(1 for one in times if one > 0.1),
+            "slow": sum(1 for one in times if one > 1),
         }
     )
 )

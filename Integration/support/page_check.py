@@ -7,6 +7,7 @@ The last three are those of recorded_page.py.
 Asks for each event by a line on standard output that begins with "do:", and reads the answer from standard input.
 """
 
+import os
 import re
 import sys
 import time
@@ -34,6 +35,13 @@ class Check:
         self.failures += not is_good
         print(f"{'ok     ' if is_good else 'FAILED '} {name}", flush=True)
 
+    def expect_timed(self, name, is_good):
+        """As expect_timed of checks.sh: a miss fails only with APUS_TIMED=1."""
+        if is_good or os.environ.get("APUS_TIMED"):
+            self.expect(name, is_good)
+        else:
+            print(f"slow    {name}", flush=True)
+
     def event(self, name):
         """Asks the calling script to do something, and waits until it is done."""
         print(f"do: {name}", flush=True)
@@ -42,7 +50,10 @@ class Check:
     def shows(self, name, script, *arguments):
         """Checks that the page shows events in time."""
         value, seconds = self.browser.until(script, *arguments, seconds=20)
-        self.expect(f"{name} (after {seconds:.1f} s, at most {TIME:.0f} s)", bool(value) and seconds <= TIME)
+        if value:
+            self.expect_timed(f"{name} (after {seconds:.1f} s, at most {TIME:.0f} s)", seconds <= TIME)
+        else:
+            self.expect(f"{name} (never)", False)
 
     def is_quiet(self, when):
         messages = [entry["message"] for entry in self.browser.messages()]
@@ -186,7 +197,7 @@ def check_large(check, address):
     before, begin = work(), time.monotonic()
     time.sleep(5)
     share = (work() - before) / (time.monotonic() - begin)
-    check.expect(f"which takes {share:.0%} of a core in the browser, at most {WORK_MAX:.0%}", share <= WORK_MAX)
+    check.expect_timed(f"which takes {share:.0%} of a core in the browser, at most {WORK_MAX:.0%}", share <= WORK_MAX)
     browser.run('document.querySelector("#filter").value = "app-3-17"; document.querySelector("#filter").dispatchEvent(new Event("input"))')
     value, _ = browser.until('return document.querySelectorAll("tr.backend").length === 11')
     check.expect("a backend is found by a part of its name", value)

@@ -12,6 +12,7 @@ import argparse
 import contextlib
 import http.client
 import json
+import os
 import pathlib
 import re
 import socket
@@ -30,8 +31,8 @@ UNITS = {"KiB": 1024, "MiB": 1024 * 1024}
 NAMES = ("processor time until ready", "memory", "processor time for a request", "share of a core")
 # Below these a difference is noise: seconds until ready, MiB, microseconds for a request, percent of a core.
 FLOORS = (0.05, 4, 30, 1)
-# Seconds that a command or readiness may take; a twentieth of it is usual.
-LONGEST = 0.5
+# Seconds that a command or readiness may take; a twentieth of it is usual. A machine that may be busy is only held to an answer.
+LONGEST = 0.5 if os.environ.get("APUS_TIMED") else 10
 # Seconds until a node has to be ready, however busy the host is; what fails is processor time that grows too fast.
 START = 300
 REQUESTS = 200
