@@ -67,7 +67,7 @@ let package = Package(
         .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
         .target(name: "Access", dependencies: ["Base", "CCrypt", "Cryptography", "HTTPWire"]),
-        .target(name: "HTTP2", dependencies: ["Base", "CNGHTTP2", "Cryptography", "HTTPWire"]),
+        .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "Cryptography", "HTTPWire"]),
         .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
         .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
         // Not plain "Configuration": swift-configuration has a module of that name.
@@ -106,7 +106,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Balancing", "Base", "Certificates", "Cryptography", "EventLoops", "Gossip",
-                    "Health", "HTTP2", "HTTPWire", "Routing",
+                    "Health", "Multiplexing", "HTTPWire", "Routing",
                 ],
                 and: nio + tls + logging
             )
@@ -116,7 +116,8 @@ let package = Package(
             dependencies: modules(
                 [
                     "Access", "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "CLinux",
-                    "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "HTTP2", "HTTPWire", "Logs",
+                    "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "Multiplexing", "HTTPWire",
+                    "Logs",
                     "Routing", "Statistics", "Systemd", "Tracing",
                 ],
                 and: nio + tls + logging
@@ -174,7 +175,7 @@ let package = Package(
         .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs"], and: logging)),
         .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
         .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
-        .testTarget(name: "HTTP2Tests", dependencies: ["HTTP2", "HTTPWire", "TestSupport"]),
+        .testTarget(name: "MultiplexingTests", dependencies: ["Multiplexing", "HTTPWire", "TestSupport"]),
         .testTarget(name: "EncodersTests", dependencies: ["CZlib", "CZstd", "Encoders", "HTTPWire"]),
         .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base"], exclude: ["Fixtures"]),
         .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),
@@ -237,7 +238,8 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "Cryptography", "CZlib",
-                    "EventLoops", "Gossip", "Health", "HTTP2", "HTTPWire", "Logs", "Proxy", "Routing", "Statistics",
+                    "EventLoops", "Gossip", "Health", "Multiplexing", "HTTPWire", "Logs", "Proxy", "Routing",
+                    "Statistics",
                     "Systemd", "TestSupport", "Tracing",
                 ],
                 and: nio + nioEmbedded + tls + logging
@@ -332,7 +334,7 @@ if isOn("APUS_STRICT") {
 // release build keeps what tests need. So the packages that Apus depends on are compiled once for tests and program.
 if isOn("APUS_TESTED") {
     let simulating = [
-        "Balancing", "Certificates", "CertificatesTests", "Gossip", "HTTP2", "HTTPWire", "Health", "Simulation",
+        "Balancing", "Certificates", "CertificatesTests", "Gossip", "Multiplexing", "HTTPWire", "Health", "Simulation",
         "TestSupport",
     ]
     for target in swiftTargets {

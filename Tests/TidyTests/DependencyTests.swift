@@ -60,7 +60,8 @@ import Testing
 /// Modules that do no I/O and read no clock: they get time, randomness and identity as parameters.
 enum PureModules {
     static let names: Set<String> = [
-        "HTTPWire", "HTTP2", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography", "Access",
+        "HTTPWire", "Multiplexing", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography",
+        "Access",
         "Gossip", "Configuration", "Import",
     ]
     /// The modules that pure ones may import.

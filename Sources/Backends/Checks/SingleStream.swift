@@ -1,13 +1,13 @@
 import EventLoops
-import HTTP2
 import HTTPWire
+import Multiplexing
 import NIOCore
 import NIOTLS
 
 /// An HTTP/2 connection with a single stream for a health check, whose handler sends and reads HTTP/1.1.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
-final class SingleStream: ChannelDuplexHandler, HTTP2StreamUser, @unchecked Sendable {
+final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
     typealias OutboundIn = ByteBuffer
@@ -37,7 +37,7 @@ final class SingleStream: ChannelDuplexHandler, HTTP2StreamUser, @unchecked Send
 
     private init(isSecure: Bool, mayBeText: Bool) {
         self.mayBeText = mayBeText
-        let workspace = HTTP2Workspace(randomWord: { .random(in: .min ... .max) })
+        let workspace = SectionWorkspace(randomWord: { .random(in: .min ... .max) })
         self.session = HTTP2Session(.init(asking: .ofAnswers), isSecure: isSecure, workspace: workspace)
         self.stream = self.session.makeStream()
         self.stream.user = self
@@ -67,7 +67,7 @@ final class SingleStream: ChannelDuplexHandler, HTTP2StreamUser, @unchecked Send
         }
     }
 
-    func streamChanged(_ news: HTTP2StreamNews) {
+    func streamChanged(_ news: StreamNews) {
         if self.answer.readableBytes > 0 {
             let answer = self.answer
             self.answer = ByteBuffer()

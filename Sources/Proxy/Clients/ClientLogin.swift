@@ -45,10 +45,10 @@ extension ClientConnection {
 
     /// Those of the client that came last over this connection, or over that of this stream.
     private var latestLogin: ClientLogin? {
-        get { if let stream = self.stream { stream.connection.announced.login } else { self.announced.login } }
+        get { if let stream = self.stream { stream.peer.announced.login } else { self.announced.login } }
         set {
             if let stream = self.stream {
-                stream.connection.announced.login = newValue
+                stream.peer.announced.login = newValue
             } else {
                 self.announced.login = newValue
             }

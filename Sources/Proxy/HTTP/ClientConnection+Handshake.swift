@@ -9,12 +9,12 @@ import NIOSSL
 extension ClientConnection {
     // MARK: Who the client is
 
-    /// Notes who connected; for a stream, that is the client of its HTTP/2 connection.
+    /// Notes who connected; for a stream, that is the client of its connection.
     func meetClient(_ bytes: Connection) {
-        if let connection = self.stream?.connection {
-            self.origin = connection.origin
-            self.client = connection.client
-            self.clientAddress = connection.clientAddress
+        if let peer = self.stream?.peer {
+            self.origin = peer.origin
+            self.client = peer.client
+            self.clientAddress = peer.clientAddress
         } else {
             let place = bytes.remotePlace
             self.client = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: self.isSecure)

@@ -4,7 +4,7 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// One client connection, or one stream of HTTP/2: reads requests in their order and gives each to an ``Exchange``.
+/// One client connection, or one stream of HTTP/2 or HTTP/3: reads requests in their order and gives each to an ``Exchange``.
 ///
 /// It handles bytes, flow control and its own end, and knows neither routes nor pools. Pipelined requests wait in ``input``.
 /// Between two requests it holds no exchange, so that an idle connection takes little memory. `+Events` has the I/O, `+Handshake`
@@ -60,7 +60,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     let listener: LoopListener
     /// Nil for a client that speaks without TLS, and for a stream.
     let tls: ClientTLS?
-    /// The stream of HTTP/2 that this serves; nil for a connection of its own.
+    /// The stream that this serves; nil for a connection of its own.
     let stream: DownstreamStream?
     /// Whether the connection is TLS; see ``client`` for whether the client speaks it.
     let isSecure: Bool
@@ -112,13 +112,13 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.listener = listener
         self.tls = tls
         self.stream = stream
-        self.isSecure = tls != nil || stream?.connection.tls != nil
+        self.isSecure = tls != nil || stream?.peer.tls != nil
         self.awaitsIntroduction = awaitsIntroduction
-        self.trustGeneration = stream?.connection.trustGeneration ?? listener.trustGeneration
+        self.trustGeneration = stream?.peer.trustGeneration ?? listener.trustGeneration
     }
 
     /// The client's TLS, also where this is a stream; nil without.
-    var clientTLS: ClientTLS? { self.tls ?? self.stream?.connection.tls }
+    var clientTLS: (any ClientSecurity)? { self.tls ?? self.stream?.peer.tls }
 
     /// Whether the next answer ends the connection: the node shuts down, the listener was removed, or other client certificates
     /// are trusted now.

@@ -1,16 +1,13 @@
 import EventLoops
-import HTTP2
 import HTTPWire
+import Multiplexing
 import NIOCore
 
 /// A client's HTTP/2 connection: what its streams have in common, and its end.
 ///
 /// Each stream is a ``DownstreamStream`` with a ``ClientConnection`` of its own. Confined to its event loop, which makes the
 /// unchecked conformance sound.
-final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Sendable {
-    /// Nanoseconds between the first GOAWAY and the last: as long as clients of HTTP/1.1 must be silent before they are
-    /// disconnected.
-    private static let announcedTime: UInt64 = 1_000_000_000
+final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUser, @unchecked Sendable {
     /// Nanoseconds that the client has to read the last frames, as for a last response of HTTP/1.1.
     private static let endingTime: UInt64 = 5_000_000_000
     /// The same after an error, which ends all streams.
@@ -18,19 +15,8 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
     /// The most bytes that are thrown away behind the session's end, before the connection is closed at once.
     private static let discardedMax = 1 << 20
 
-    let listener: LoopListener
-    /// Nil for a client that speaks without TLS.
-    let tls: ClientTLS?
-    /// The listener's trust generation when the connection was made.
-    let trustGeneration: UInt32
-    /// Who sends the requests.
-    let client: RequestClient
-    let clientAddress: String
-    /// Where requests come from when the connection's own address does not tell; nil when it does.
-    let origin: ClientOrigin?
-    /// The clients that were named in PROXY headers on connections to backends.
-    var announced = AnnouncedClients()
-    private var machine = DownstreamHTTP2StateMachine()
+    let peer: StreamPeer
+    private var machine = DownstreamStateMachine()
     /// Since when it has had no request, in nanoseconds of the monotonic clock.
     private var idleSince: UInt64
     /// Streams that asked for another protocol.
@@ -43,16 +29,21 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
 
     /// Takes over from the ``ClientConnection`` that the connection began with.
     init(_ first: ClientConnection) {
-        self.listener = first.listener
-        self.tls = first.tls
-        self.trustGeneration = first.trustGeneration
-        self.client = first.client
-        self.clientAddress = first.clientAddress
-        self.origin = first.origin
+        self.peer = StreamPeer(
+            .http2,
+            listener: first.listener,
+            tls: first.tls,
+            trustGeneration: first.trustGeneration,
+            client: first.client,
+            origin: first.origin
+        )
         self.idleSince = first.worker.now
         super.init(first.listener.settings.http2, worker: first.worker, isSecure: first.tls != nil)
         self.session.user = self
     }
+
+    var listener: LoopListener { self.peer.listener }
+    var localPlace: ProxyHeader.Place? { self.bytes?.localPlace }
 
     /// Serves the connection from now on; `first`: what has come already.
     func begin(on bytes: Connection, after first: ByteBuffer?) {
@@ -69,13 +60,13 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
 
     // MARK: Streams
 
-    func user(for stream: HTTP2Stream) -> any HTTP2StreamUser { DownstreamStream(stream, connection: self) }
+    func user(for stream: MessageStream) -> any MessageStreamUser { DownstreamStream(stream, connection: self) }
 
     func streamBegan(_ stream: DownstreamStream) {
         if stream.asksForProtocol { self.tunnels.append(stream) }
         self.perform(self.machine.streamBegan())
         // As with HTTP/1.1 the connection ends; requests that are on their way are still served.
-        if self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration { self.drain() }
+        if self.peer.isOutdated { self.drain() }
     }
 
     func streamEnded(_ stream: DownstreamStream) {
@@ -83,7 +74,6 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
         self.perform(self.machine.streamEnded())
     }
 
-    /// The node shuts down.
     func drain() { self.perform(self.machine.drain()) }
 
     // MARK: Clients that do not read
@@ -102,7 +92,7 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
 
     // MARK: The end
 
-    private func perform(_ action: DownstreamHTTP2StateMachine.Action) {
+    private func perform(_ action: DownstreamStateMachine.Action) {
         switch action {
         case .none: break
         case .awaitRequest:
@@ -112,7 +102,7 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
         case .announceEnd:
             self.session.sayGoodbye(lastStream: .max)
             self.flushLater()
-            self.arm(Self.announcedTime)
+            self.arm(DownstreamStateMachine.announcedTime)
         case .refuse:
             self.session.refusesStreams = true
             self.session.sayGoodbye(lastStream: self.session.lastStream)
@@ -142,11 +132,12 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
     }
 
     /// Notes for the log why the client loses its connection.
-    func note(_ abuse: HTTP2Abuse) { self.worker.abuses.add(abuse, by: self.clientAddress, at: self.listener.name) }
+    func note(_ abuse: ClientAbuse) {
+        self.worker.abuses.add(abuse, by: self.peer.clientAddress, at: self.listener.name)
+    }
 
     override func outputEnded() { if !self.isFault { self.arm(Self.endingTime) } }
 
-    /// Ends the connection if it has had no request for a while.
     func closeIfQuiet(for quiet: UInt64, now: UInt64) {
         guard self.machine.state == .serving, self.machine.streams == 0, now &- self.idleSince >= quiet,
             self.bytes?.queuedBytes == 0
@@ -154,7 +145,6 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
         self.perform(self.machine.refuse())
     }
 
-    /// Closes the connection now, with all that is under way.
     func closeNow() {
         self.flushSession()
         self.bytes?.close()
@@ -190,6 +180,6 @@ final class DownstreamHTTP2: HTTP2Connection, HTTP2SessionUser, @unchecked Senda
         self.worker.timers.remove(self)
         self.worker.remove(self)
         self.listener.metrics.connections -= 1
-        self.announced.drop()
+        self.peer.announced.drop()
     }
 }

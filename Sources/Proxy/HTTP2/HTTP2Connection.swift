@@ -1,12 +1,11 @@
 import EventLoops
-import HTTP2
+import Multiplexing
 import NIOCore
 
 /// An HTTP/2 connection: joins an ``HTTP2Session`` to a socket, and sends its frames once in each iteration of the event loop.
 ///
 /// Base class of ``DownstreamHTTP2`` and ``UpstreamHTTP2``.
-class HTTP2Connection: SocketSource, ConnectionUser {
-    final let worker: Worker
+class HTTP2Connection: MultiplexedConnection, ConnectionUser {
     final let session: HTTP2Session
     /// The socket, or its TLS; nil before it begins and once it is over.
     final private(set) var bytes: Connection?
@@ -14,16 +13,15 @@ class HTTP2Connection: SocketSource, ConnectionUser {
     final var isReady = false
     /// Bytes of one write at most.
     private final let pieceSize: Int
-    private final var isFlushDue = false
     /// Whether ``sessionEnded()`` was called.
     private final var isEndTold = false
 
     /// With TLS one write has what two records hold, since the library keeps room for the largest flush it ever had; without, it
     /// has an answer of 64 KiB with the heads of its frames.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
-        self.worker = worker
         self.session = HTTP2Session(configuration, isSecure: isSecure, workspace: worker.frames.workspace)
         self.pieceSize = isSecure ? PieceQueue.sizeMax : 4 * (16_384 + 9) + 1_024
+        super.init(worker: worker)
     }
 
     final func use(_ bytes: Connection) {
@@ -50,22 +48,9 @@ class HTTP2Connection: SocketSource, ConnectionUser {
         if self.session.hasOutput || self.session.isOver { self.flushLater() }
     }
 
-    /// Sends what was written at the end of the event loop's iteration.
-    ///
-    /// Exchanges that end in one iteration, each with a flush, share a system call, and a record of TLS.
-    final func flushLater() {
-        guard !self.isFlushDue else { return }
-        self.isFlushDue = true
-        self.worker.tellAtTurnEnd(self)
-    }
+    final override var hasOutput: Bool { self.session.hasOutput }
 
-    /// The same where the session has something to send.
-    final func flushLaterIfNeeded() { if !self.isFlushDue, self.session.hasOutput { self.flushLater() } }
-
-    final override func turnEnded() { if self.isFlushDue { self.flushSession() } }
-
-    /// Sends what was written as far as the socket takes it.
-    final func flushSession() {
+    final override func flushSession() {
         // What is written now goes out with the rest.
         self.isFlushDue = true
         self.turnBegins()
@@ -91,9 +76,7 @@ class HTTP2Connection: SocketSource, ConnectionUser {
     /// Called at the end of an event loop's iteration, before the session is asked for its output.
     func turnBegins() {}
 
-    /// Bytes that wait for the other end to read; 0 while there is room for more, since a stream that waits then waits for its
-    /// window.
-    final var untakenBytes: Int { self.bytes?.isWritable == false ? self.bytes?.untakenBytes ?? 0 : 0 }
+    final override var untakenBytes: Int { self.bytes?.isWritable == false ? self.bytes?.untakenBytes ?? 0 : 0 }
 
     // MARK: Events of the connection
 
@@ -118,7 +101,7 @@ class HTTP2Connection: SocketSource, ConnectionUser {
 
 /// What the HTTP/2 connections of one event loop share.
 final class FrameMemory {
-    let workspace = HTTP2Workspace(randomWord: { .random(in: .min ... .max) })
+    let workspace = SectionWorkspace(randomWord: { .random(in: .min ... .max) })
     /// Nil while it is in use.
     private var piece: ByteBuffer?
 

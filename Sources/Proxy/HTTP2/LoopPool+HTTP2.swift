@@ -1,6 +1,6 @@
 import Backends
 import EventLoops
-import HTTP2
+import Multiplexing
 
 /// Exchanges with backends that speak HTTP/2, or may.
 extension LoopPool {

@@ -1,5 +1,5 @@
 import EventLoops
-import HTTP2
+import Multiplexing
 
 /// The time that a client of HTTP/2 has to read on when the end of one of its streams waits for that.
 ///

@@ -1,6 +1,6 @@
 import EventLoops
 import Glibc
-import HTTP2
+import Multiplexing
 import NIOCore
 
 /// Backends that send nothing while exchanges are under way.

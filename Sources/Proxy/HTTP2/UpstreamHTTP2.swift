@@ -1,8 +1,8 @@
 import Backends
 import Certificates
 import EventLoops
-import HTTP2
 import HTTPWire
+import Multiplexing
 import NIOCore
 
 /// An HTTP/2 connection to a backend, which serves many exchanges at a time: each has an ``UpstreamStream``.

@@ -1,7 +1,7 @@
 import Backends
 import EventLoops
-import HTTP2
 import HTTPWire
+import Multiplexing
 import NIOCore
 
 /// One stream of an HTTP/2 connection to a backend, which serves one exchange.
@@ -18,7 +18,7 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
         self.stream.user = self
     }
 
-    override func streamChanged(_ news: HTTP2StreamNews) {
+    override func streamChanged(_ news: StreamNews) {
         if news.contains(.noTunnels) { self.fail(.noTunnels) }
         if !self.stream.secretNames.isEmpty {
             (self.user as? UpstreamHandler)?.secretsArrived(self.stream.secretNames)

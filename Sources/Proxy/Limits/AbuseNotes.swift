@@ -1,5 +1,5 @@
-import HTTP2
 import Logging
+import Multiplexing
 
 /// Clients of one event loop whose connections were ended for misuse of HTTP/2, until they are logged.
 struct AbuseNotes {
@@ -19,7 +19,7 @@ struct AbuseNotes {
     private var notes: [Note] = []
 
     /// A client has lost its connection.
-    mutating func add(_ abuse: HTTP2Abuse, by client: String, at listener: String) {
+    mutating func add(_ abuse: ClientAbuse, by client: String, at listener: String) {
         let reason = abuse.text
         if let index = self.notes.firstIndex(where: { $0.reason == reason && $0.listener == listener }) {
             self.notes[index].count += 1

@@ -3,8 +3,8 @@ import ApusConfiguration
 import Backends
 import Certificates
 import EventLoops
-import HTTP2
 import HTTPWire
+import Multiplexing
 import Routing
 
 /// A listener's configuration in the form the event loops read, built once.
@@ -100,15 +100,11 @@ struct ListenerSettings: Sendable {
 
     /// The value of Via by the version that a request came in (RFC 9110 section 7.6.3).
     struct ViaField: Sendable {
-        let http10: FixedText
-        let http11: FixedText
-        let http2: FixedText
+        private let values: [FixedText]
 
-        init(_ name: String) {
-            self.http10 = FixedText("1.0 \(name)")
-            self.http11 = FixedText("1.1 \(name)")
-            self.http2 = FixedText("2.0 \(name)")
-        }
+        init(_ name: String) { self.values = ["1.0", "1.1", "2.0", "3.0"].map { FixedText("\($0) \(name)") } }
+
+        subscript(version: HTTPVersion) -> FixedText { self.values[version.rawValue] }
     }
 
     /// The counters and caches that a listener works with.

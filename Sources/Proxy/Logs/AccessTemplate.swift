@@ -84,7 +84,7 @@ struct AccessTemplate: Sendable {
         commonTime: String,
         client: String,
         listener: String,
-        tls: ClientTLS?
+        tls: (any ClientSecurity)?
     ) {
         for value in self.ofClient {
             switch value {

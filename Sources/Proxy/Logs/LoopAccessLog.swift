@@ -29,7 +29,7 @@ final class LoopAccessLog: @unchecked Sendable {
     // MARK: A request's line
 
     /// Begins a line, with the time, the client and the listener.
-    func begin(_ line: inout ByteBuffer, client: String, listener: String, tls: ClientTLS? = nil) {
+    func begin(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientSecurity)? = nil) {
         let milliseconds = self.clock.update()
         guard self.template == nil else {
             self.beginTemplate(&line, milliseconds, client: client, listener: listener, tls: tls)
@@ -60,7 +60,7 @@ final class LoopAccessLog: @unchecked Sendable {
         _ milliseconds: Int,
         client: String,
         listener: String,
-        tls: ClientTLS?
+        tls: (any ClientSecurity)?
     ) {
         self.template?.begin(
             &line,
@@ -74,10 +74,15 @@ final class LoopAccessLog: @unchecked Sendable {
 
     /// Writes what the request's head tells, while it is there; a request that was refused has none.
     ///
-    /// `requestID`: The one that the route made; nil where it made none, and the client's own serves.
-    func describe(_ line: inout ByteBuffer, _ request: RequestView, isHTTP2: Bool = false, requestID: String? = nil) {
+    /// `version`: Nil for the one in the head. `requestID`: The one that the route made; nil where it made none, and the client's own serves.
+    func describe(
+        _ line: inout ByteBuffer,
+        _ request: RequestView,
+        version: HTTPVersion? = nil,
+        requestID: String? = nil
+    ) {
         let (head, bytes) = (request.parser.request, request.bytes)
-        let version: StaticString = isHTTP2 ? "HTTP/2" : head.minorVersion == 0 ? "HTTP/1.0" : "HTTP/1.1"
+        let version = (version ?? (head.minorVersion == 0 ? .http10 : .http11)).name
         if let template = self.template {
             let told = request.field("x-request-id").map { String(decoding: $0, as: UTF8.self) }
             template.describe(&line, request, version: version, requestID: requestID ?? told ?? "")

@@ -42,12 +42,12 @@ final class Worker: @unchecked Sendable {
     private(set) var isDraining = false
     /// Whether the loop's connections were all closed at the end.
     private(set) var isStopped = false
-    /// All client connections of HTTP/1.1 and all streams of HTTP/2, newest first.
+    /// All client connections of HTTP/1.1 and all streams of other versions, newest first.
     private var connections: ClientConnection?
     /// Exchanges that serve no request now.
     private var spareExchanges: [Exchange] = []
-    /// All client connections of HTTP/2.
-    private var http2: [ObjectIdentifier: DownstreamHTTP2] = [:]
+    /// All client connections whose requests are streams.
+    private var multiplexed: [ObjectIdentifier: any DownstreamParent] = [:]
     private(set) var connectionCount = 0
     /// The limit on the node's client connections, and those that were turned away.
     var clients = ClientRoom()
@@ -276,13 +276,13 @@ final class Worker: @unchecked Sendable {
         if self.spareExchanges.count < BufferPool.spareMax { self.spareExchanges.append(exchange) }
     }
 
-    func add(_ connection: DownstreamHTTP2) {
-        self.http2[ObjectIdentifier(connection)] = connection
+    func add(_ connection: any DownstreamParent) {
+        self.multiplexed[ObjectIdentifier(connection)] = connection
         self.connectionOpened()
     }
 
-    func remove(_ connection: DownstreamHTTP2) {
-        self.http2[ObjectIdentifier(connection)] = nil
+    func remove(_ connection: any DownstreamParent) {
+        self.multiplexed[ObjectIdentifier(connection)] = nil
         self.connectionClosed()
     }
 
@@ -300,7 +300,7 @@ final class Worker: @unchecked Sendable {
     func beginDraining() {
         guard !self.isDraining else { return }
         self.isDraining = true
-        for connection in Array(self.http2.values) { connection.drain() }
+        for connection in Array(self.multiplexed.values) { connection.drain() }
     }
 
     /// Closes client connections that are between two requests and have been silent for a while.
@@ -312,7 +312,7 @@ final class Worker: @unchecked Sendable {
             connection = current.nextConnection
             current.closeIfQuiet(for: quiet, now: now)
         }
-        for connection in Array(self.http2.values) { connection.closeIfQuiet(for: quiet, now: now) }
+        for connection in Array(self.multiplexed.values) { connection.closeIfQuiet(for: quiet, now: now) }
     }
 
     /// Lets exchanges that a backend has not begun to answer go elsewhere, since checks found it down; tunnels to it end.
@@ -341,7 +341,7 @@ final class Worker: @unchecked Sendable {
             connection = current.nextConnection
             current.abort(.shutdown)
         }
-        for connection in Array(self.http2.values) { connection.closeNow() }
+        for connection in Array(self.multiplexed.values) { connection.closeNow() }
         self.streams.endAll()
         self.datagrams?.stop(now: self.now)
         // Sessions that have ended by this are still to be written to the log.

@@ -11,12 +11,18 @@ protocol HandshakeOwner: AnyObject {
 
 extension ClientConnection: HandshakeOwner {}
 
-final class ClientTLS: SecuredConnection, ClientIdentity {
+/// What requests and logs know of a client's TLS.
+protocol ClientSecurity: ClientIdentity {
+    /// The certificate that it was shown; nil where the listener has no other.
+    var shown: ShownCertificate? { get set }
+    /// The version of TLS that was agreed upon; nil before.
+    var version: StaticString? { get }
+}
+
+final class ClientTLS: SecuredConnection, ClientSecurity {
     var certificate: [UInt8] = []
     var subject = ""
-    /// The certificate that it was shown; nil where the listener has no other.
     var shown: ShownCertificate?
-    /// The version of TLS that was agreed upon; nil before.
     var version: StaticString?
     /// Whose connection it is, while the handshake is under way.
     fileprivate(set) var owner: (any HandshakeOwner)?

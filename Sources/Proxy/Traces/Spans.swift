@@ -69,8 +69,7 @@ enum Spans {
             span.add("server.address", head.host.slice(of: bytes))
             if let port = Int(request.askedPort) { span.add("server.port", port) }
         }
-        let isHTTP2 = exchange.connection.stream != nil
-        span.add("network.protocol.version", isHTTP2 ? "2" : exchange.isHTTP10 ? "1.0" : "1.1")
+        span.add("network.protocol.version", "\(exchange.version.number)")
         span.add("client.address", exchange.connection.clientAddress)
         if let agent = request.field("user-agent") { span.add("user_agent.original", agent) }
         span.add("apus.listener", exchange.connection.listener.name)

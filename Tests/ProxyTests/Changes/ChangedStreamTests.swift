@@ -1,5 +1,5 @@
-import HTTP2
 import HTTPWire
+import Multiplexing
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
@@ -196,7 +196,7 @@ private final class FramedServer: Sendable {
         for answer in held { answer() }
     }
 
-    private final class Connection: ChannelInboundHandler, HTTP2SessionUser, @unchecked Sendable {
+    private final class Connection: ChannelInboundHandler, StreamSessionUser, @unchecked Sendable {
         typealias InboundIn = ByteBuffer
 
         private let name: String
@@ -208,7 +208,7 @@ private final class FramedServer: Sendable {
                 takesTunnels: false
             ),
             isSecure: false,
-            workspace: HTTP2Workspace(randomWord: { 0 })
+            workspace: SectionWorkspace(randomWord: { 0 })
         )
 
         init(_ name: String, _ state: NIOLockedValueBox<State>) {
@@ -217,7 +217,7 @@ private final class FramedServer: Sendable {
             self.session.user = self
         }
 
-        func user(for stream: HTTP2Stream) -> any HTTP2StreamUser { Exchange(stream, self) }
+        func user(for stream: MessageStream) -> any MessageStreamUser { Exchange(stream, self) }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: 0) }
@@ -246,12 +246,12 @@ private final class FramedServer: Sendable {
         }
     }
 
-    private final class Exchange: HTTP2StreamUser, @unchecked Sendable {
-        private let stream: HTTP2Stream
+    private final class Exchange: MessageStreamUser, @unchecked Sendable {
+        private let stream: MessageStream
         private let connection: Connection
         private var (text, body) = (ByteBuffer(), ByteBuffer())
 
-        init(_ stream: HTTP2Stream, _ connection: Connection) {
+        init(_ stream: MessageStream, _ connection: Connection) {
             self.stream = stream
             self.connection = connection
         }
@@ -265,7 +265,7 @@ private final class FramedServer: Sendable {
             if let bytes = self.body.readBytes(length: target.count) { target.copyBytes(from: bytes) }
         }
 
-        func streamChanged(_ news: HTTP2StreamNews) { if news.contains(.complete) { self.connection.answer(self) } }
+        func streamChanged(_ news: StreamNews) { if news.contains(.complete) { self.connection.answer(self) } }
 
         func respond(_ head: String, _ body: String) {
             _ = Array(head.utf8).withUnsafeBytes { self.stream.write($0) }

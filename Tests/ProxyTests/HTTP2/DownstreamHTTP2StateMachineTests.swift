@@ -2,9 +2,9 @@ import Testing
 
 @testable import Proxy
 
-@Suite struct DownstreamHTTP2StateMachineTests {
+@Suite struct DownstreamStateMachineTests {
     @Test func requestsStopTheWaitForOne() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         #expect(machine.streamBegan() == .stopWaiting)
         #expect(machine.streamBegan() == .none)
         #expect(machine.streamEnded() == .none)
@@ -12,13 +12,13 @@ import Testing
     }
 
     @Test func anIdleConnectionEnds() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         #expect(machine.deadlinePassed() == .end)
         #expect(machine.deadlinePassed() == .close)
     }
 
     @Test func aDrainSaysTwiceThatItEnds() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         _ = machine.streamBegan()
         #expect(machine.drain() == .announceEnd)
         #expect(machine.drain() == .none)
@@ -31,13 +31,13 @@ import Testing
     }
 
     @Test func aDrainWithoutRequestsWaitsForThoseOnTheirWay() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         #expect(machine.drain() == .announceEnd)
         #expect(machine.deadlinePassed() == .end)
     }
 
     @Test func refusingLetsFinishWhatIsThere() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         _ = machine.streamBegan()
         #expect(machine.refuse() == .refuse)
         #expect(machine.refuse() == .none)
@@ -45,17 +45,17 @@ import Testing
     }
 
     @Test func aClientThatEndsIsStillAnswered() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         _ = machine.streamBegan()
         #expect(machine.inputClosed() == .none)
         #expect(machine.streamEnded() == .end)
         #expect(machine.inputClosed() == .close)
-        var idle = DownstreamHTTP2StateMachine()
+        var idle = DownstreamStateMachine()
         #expect(idle.inputClosed() == .close)
     }
 
     @Test func aFailureEndsItOnce() {
-        var machine = DownstreamHTTP2StateMachine()
+        var machine = DownstreamStateMachine()
         _ = machine.streamBegan()
         #expect(machine.failed() == .end)
         #expect(machine.failed() == .none)

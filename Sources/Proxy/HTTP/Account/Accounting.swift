@@ -22,10 +22,10 @@ enum Accounting {
     /// The same with the values from the request's head, while its bytes are there.
     static func beginLine(of exchange: Exchange, _ raw: UnsafeRawBufferPointer, in log: LoopAccessLog) -> ByteBuffer {
         var line = self.beginLine(of: exchange, in: log)
-        let isHTTP2 = exchange.connection.stream != nil
+        let version = exchange.connection.stream?.peer.version
         let requestID = exchange.extras?.written?.requestID
         exchange.withShownHead(raw) {
-            log.describe(&line, exchange.view($0), isHTTP2: isHTTP2, requestID: requestID)
+            log.describe(&line, exchange.view($0), version: version, requestID: requestID)
         }
         return line
     }

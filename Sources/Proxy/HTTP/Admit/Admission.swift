@@ -71,7 +71,7 @@ enum Admission {
         return verdict
     }
 
-    /// Whether the host of a request of HTTP/2 is one that another certificate of the listener is for.
+    /// Whether the host of a request on a stream is one that another certificate of the listener is for.
     ///
     /// Browsers send requests for several hosts over one connection, as far as its certificate seems to allow. Answered 421, they
     /// send them again over a connection of their own (RFC 9110 section 15.5.20).
@@ -80,8 +80,8 @@ enum Admission {
     ///
     /// `stream`: The request's; nil where it came by HTTP/1.1.
     static func isMisdirected(_ host: UnsafeRawBufferPointer, on stream: DownstreamStream?) -> Bool {
-        guard let connection = stream?.connection, connection.client.trust.isEmpty else { return false }
-        return connection.tls?.shown?.isElsewhere(host) == true
+        guard let peer = stream?.peer, peer.client.trust.isEmpty else { return false }
+        return peer.tls?.shown?.isElsewhere(host) == true
     }
 }
 

@@ -89,7 +89,7 @@ enum RequestWriter {
             rewrite.maxForwards = maxForwards
             rewrite.loopMark = HopLimits.mark(of: exchange, pool)
             if let via = connection.listener.settings.via {
-                rewrite.via = (connection.stream != nil ? via.http2 : exchange.isHTTP10 ? via.http10 : via.http11).bytes
+                rewrite.via = via[exchange.version].bytes
             }
             if let route = exchange.route { rewrite.changes = route.requestChanges }
             if let written = exchange.extras?.written?.requestChanges { rewrite.changes = written }

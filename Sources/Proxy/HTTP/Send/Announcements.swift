@@ -24,8 +24,8 @@ enum Announcements {
 
     /// Notes that a pool may keep connections for a client, as long as the client's own connection lasts.
     private static func remember(_ route: ProxyHeader.AddressPair, of client: ClientConnection, at pool: LoopPool) {
-        if let connection = client.stream?.connection {
-            connection.announced.remember(route, at: pool)
+        if let peer = client.stream?.peer {
+            peer.announced.remember(route, at: pool)
         } else {
             client.announced.remember(route, at: pool)
         }
@@ -34,8 +34,8 @@ enum Announcements {
     /// The addresses that backends are told: the true client, with port 0 where a proxy named none, and the destination that it,
     /// or the proxy, connected to.
     static func route(of client: ClientConnection) -> ProxyHeader.AddressPair? {
-        let connection = client.stream?.connection.bytes ?? client.connection
-        let destination = client.origin?.introduction?.route?.destination ?? connection?.localPlace
+        let local = client.stream?.connection.localPlace ?? client.connection?.localPlace
+        let destination = client.origin?.introduction?.route?.destination ?? local
         guard let address = client.client.address, let destination else { return nil }
         return ProxyHeader.AddressPair(
             source: ProxyHeader.Place(address, port: client.client.port),

@@ -1,0 +1,75 @@
+import CNGHTTP2
+import HTTPWire
+
+/// Calls of streams to the library.
+extension HTTP2Session {
+    func submit(_ table: FieldTable, on stream: HTTP2Stream, endsStream: Bool) {
+        table.protect(stream.secretNames)
+        let flags = endsStream ? NGHTTP2_FLAG_END_STREAM.rawValue : NGHTTP2_FLAG_NONE.rawValue
+        nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.fields, table.count, nil)
+    }
+
+    /// Sends a response's section, with a body behind it.
+    func submitWithBody(_ table: FieldTable, on stream: HTTP2Stream) {
+        table.protect(stream.secretNames)
+        var body = HTTP2Library.body(of: stream)
+        nghttp2_submit_response(self.handle, stream.id, table.fields, table.count, &body)
+    }
+
+    /// Sends a request's section, which begins at an index of the table.
+    func submitRequest(_ table: FieldTable, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
+        table.protect(stream.secretNames)
+        let owner = Unmanaged.passUnretained(stream).toOpaque()
+        let (fields, count) = (table.fields + first, table.count - first)
+        var body = HTTP2Library.body(of: stream)
+        let id =
+            hasBody
+            ? nghttp2_submit_request(self.handle, nil, fields, count, &body, owner)
+            : nghttp2_submit_request(self.handle, nil, fields, count, nil, owner)
+        if id > 0 { stream.id = id } else { self.streamClosed(stream, .refusedStream) }
+    }
+
+    /// Keeps a request's head until it is known whether the other side takes streams for other protocols.
+    func hold(_ stream: HTTP2Stream, head: UnsafeRawBufferPointer) {
+        self.held.append((stream, Array(head)))
+        if self.takesTunnels != nil { self.releaseHeld() }
+    }
+
+    /// The other side has announced whether it takes such streams: sends the requests that were kept, or fails them.
+    func releaseHeld() {
+        let held = self.held
+        self.held = []
+        for (stream, head) in held where !stream.isOver {
+            guard self.takesTunnels == true else {
+                self.tell(stream, .noTunnels)
+                continue
+            }
+            head.withUnsafeBytes { text in
+                let table = self.workspace.table
+                guard let head = WrittenHead(request: text, to: table, scheme: self.scheme) else { return }
+                self.submitRequest(table, from: head.firstField, on: stream, hasBody: true)
+            }
+        }
+    }
+
+    func submitReset(_ stream: HTTP2Stream, _ code: HTTP2Code) {
+        if stream.id > 0 {
+            nghttp2_submit_rst_stream(self.handle, 0, stream.id, code.rawValue)
+        } else {
+            self.streamClosed(stream, code)
+        }
+    }
+
+    /// How much of a piece of a body fits a frame in what is left of the output; nil when that is not worth a frame.
+    func roomForBody(_ count: Int) -> Int? {
+        let room = self.target.count - self.written - Self.frameHeadSize
+        if room >= min(count, Self.frameMin) { return min(count, room) }
+        self.hasMore = true
+        return nil
+    }
+
+    /// Bytes of a body that are worth a frame, where there are more.
+    private static let frameMin = 4_096
+    /// Bytes of a frame without its payload (RFC 9113 section 4.1).
+    static let frameHeadSize = 9
+}

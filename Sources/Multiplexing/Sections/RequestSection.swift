@@ -1,0 +1,188 @@
+import HTTPWire
+
+/// A request's header section, which becomes the head of an HTTP/1.1 request.
+final class RequestSection: FieldSection {
+    /// What the stream has to know about the request besides its text.
+    struct Facts {
+        var body = FramedBody.none
+        /// Whether the method is HEAD, so that the answer has no body whatever its fields say.
+        var isHead = false
+        var isGRPC = false
+        /// Whether it asks for another protocol (RFC 8441), as a request with Upgrade does over HTTP/1.1.
+        var asksForProtocol = false
+        /// The key that a backend has to answer for a WebSocket.
+        var key: WebSocketKey?
+    }
+
+    /// The positions of the pseudo fields' values in ``pseudoText``.
+    private struct PseudoFields {
+        var method: ByteRange?
+        var scheme: ByteRange?
+        var authority: ByteRange?
+        var path: ByteRange?
+        var wantedProtocol: ByteRange?
+
+        mutating func note(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(SectionFault) {
+            if name.equals(":method") {
+                try Self.set(&self.method, value)
+            } else if name.equals(":path") {
+                try Self.set(&self.path, value)
+            } else if name.equals(":scheme") {
+                try Self.set(&self.scheme, value)
+            } else if name.equals(":authority") {
+                try Self.set(&self.authority, value)
+            } else if name.equals(":protocol") {
+                try Self.set(&self.wantedProtocol, value)
+            } else {
+                throw .unknownPseudoField
+            }
+        }
+
+        private static func set(_ field: inout ByteRange?, _ value: ByteRange) throws(SectionFault) {
+            guard field == nil else { throw .repeatedPseudoField }
+            field = value
+        }
+    }
+
+    private var text = GrowingText()
+    private var pseudoText = GrowingText(capacity: 256)
+    private var pseudo = PseudoFields()
+    /// Cookies may come as several fields, which HTTP/1.1 does not allow (RFC 9113 section 8.2.3).
+    private var cookies = GrowingText(capacity: 256)
+    private var hasLine = false
+    private var length: UInt64?
+    /// Whether servers expect a Content-Length even for an empty body (RFC 9110 section 8.6).
+    private var meansBody = false
+    private var facts = Facts()
+    private let randomWord: () -> UInt64
+
+    /// `randomWord`: Returns random bits that nobody can predict.
+    init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
+
+    override func begin(limit: Int) {
+        super.begin(limit: limit)
+        self.text.clear()
+        self.pseudoText.clear()
+        self.cookies.clear()
+        self.pseudo = PseudoFields()
+        self.facts = Facts()
+        self.hasLine = false
+        self.length = nil
+        self.meansBody = false
+    }
+
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+        if name.first == UInt8(ascii: ":") {
+            guard !self.hasLine else { throw .misplacedPseudoField }
+            try self.addPseudo(name, value)
+            return
+        }
+        if !self.hasLine { try self.writeLine() }
+        let isTooLong = self.text.count + self.cookies.count >= self.limit
+        switch try KnownField(checking: name, value) {
+        case .te:
+            // TE is not forwarded, since it is for one hop: each hop of HTTP/2 takes trailers.
+            guard ASCII.equals(value, lowercase: UnsafeRawBufferPointer("trailers")) else { throw .connectionField }
+        case .host where self.pseudo.authority != nil:
+            guard self.isAuthority(value) else { throw .differingHosts }
+        case .contentLength:
+            guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
+            self.length = length
+        case _ where isTooLong: break
+        case .cookie:
+            if self.cookies.count > 0 { self.cookies.append("; ") }
+            self.cookies.append(value)
+        default:
+            if name.equals("content-type") { self.facts.isGRPC = value.isGRPC }
+            // A key of the client's would differ from the one that is made and checked here.
+            if self.facts.asksForProtocol, name.equals("sec-websocket-key") { return }
+            self.text.appendLine(name, value)
+        }
+    }
+
+    private func addPseudo(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+        guard FieldText.isValue(value) else { throw .malformedValue }
+        let start = self.pseudoText.count
+        try self.pseudo.note(name, ByteRange(from: start, to: start + value.count))
+        self.pseudoText.append(value)
+    }
+
+    private func isAuthority(_ host: UnsafeRawBufferPointer) -> Bool {
+        let text = self.pseudoText.bytes
+        guard let authority = self.pseudo.authority?.slice(of: text), let scheme = self.pseudo.scheme?.slice(of: text)
+        else {
+            return false
+        }
+        return ASCII.equalsIgnoringCase(authority.withoutPort(of: scheme), host.withoutPort(of: scheme))
+    }
+
+    /// Writes the request line, and the host behind it.
+    private func writeLine() throws(SectionFault) {
+        self.hasLine = true
+        let text = self.pseudoText.bytes
+        guard let method = self.pseudo.method?.slice(of: text) else { throw .missingPseudoField }
+        let wantedProtocol = self.pseudo.wantedProtocol?.slice(of: text)
+        guard !method.equals("CONNECT") || wantedProtocol != nil else { throw .connectUnsupported }
+        guard let scheme = self.pseudo.scheme?.slice(of: text), let path = self.pseudo.path?.slice(of: text) else {
+            throw .missingPseudoField
+        }
+        guard FieldText.isToken(method) else { throw .malformedMethod }
+        guard scheme.equals("https") || scheme.equals("http") else { throw .unknownScheme }
+        // An absolute URI here could name another host than the one that routes look at.
+        let isRooted = path.first == UInt8(ascii: "/") || (path.equals("*") && method.equals("OPTIONS"))
+        guard isRooted, FieldText.isTarget(path) else { throw .malformedPath }
+        self.facts.isHead = method.equals("HEAD")
+        self.meansBody = method.equals("POST") || method.equals("PUT") || method.equals("PATCH")
+        if wantedProtocol == nil { self.text.append(method) } else { self.text.append("GET") }
+        self.text.append(" ")
+        self.text.append(path)
+        self.text.append(" HTTP/1.1\r\n")
+        if let authority = self.pseudo.authority?.slice(of: text) {
+            guard !authority.isEmpty else { throw .missingPseudoField }
+            self.text.appendLine(UnsafeRawBufferPointer("Host"), authority)
+        }
+        if let wantedProtocol { try self.ask(for: wantedProtocol, method: method) }
+    }
+
+    private func ask(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer) throws(SectionFault) {
+        guard method.equals("CONNECT") else { throw .unknownPseudoField }
+        // A name and perhaps a version; a list would ask for several (RFC 9110 section 7.8).
+        let parts = name.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
+        guard parts.allSatisfy({ FieldText.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
+            throw .malformedValue
+        }
+        self.facts.asksForProtocol = true
+        // If the backend stays with HTTP, what the client sends next belongs to no request: so this is the connection's last.
+        self.text.append("Connection: close, Upgrade\r\n")
+        self.text.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
+        guard ASCII.equals(name, lowercase: UnsafeRawBufferPointer("websocket")) else { return }
+        let key = WebSocketKey((self.randomWord(), self.randomWord()))
+        self.text.append("Sec-WebSocket-Key: ")
+        self.text.append(string: key.text)
+        self.text.append("\r\n")
+        self.facts.key = key
+    }
+
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+        if !self.hasLine { try self.writeLine() }
+        if self.cookies.count > 0 { self.text.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
+        if self.facts.asksForProtocol {
+            guard self.length == nil else { throw .malformedLength }
+            self.facts.body = .tunnel
+        } else if let length = self.length {
+            if endsStream {
+                guard length == 0 else { throw .malformedLength }
+            } else {
+                self.facts.body = .length(length)
+            }
+            self.text.appendLength(length)
+        } else if !endsStream {
+            self.facts.body = .chunked
+            self.text.append("Transfer-Encoding: chunked\r\n")
+        } else if self.meansBody {
+            self.text.append("Content-Length: 0\r\n")
+        }
+        self.text.append("\r\n")
+        stream.requestArrived(self.facts, head: self.text.bytes, endsStream: endsStream)
+    }
+}

@@ -1,0 +1,102 @@
+import HTTPWire
+
+/// A header section of a backend, which becomes the head of an HTTP/1.1 response.
+final class ResponseSection: FieldSection {
+    private var text = GrowingText()
+    /// 100 to 999; 0 until it has arrived.
+    private var status = 0
+    private var length: UInt64?
+    private var isGRPC = false
+    /// The protocol that was asked for on the stream; a success means that the change is done.
+    private var change: ProtocolChange?
+
+    /// Begins the next section; `change` is the protocol that the stream was asked for.
+    func begin(limit: Int, change: ProtocolChange?) {
+        self.begin(limit: limit)
+        self.text.clear()
+        self.status = 0
+        self.length = nil
+        self.isGRPC = false
+        self.change = change
+    }
+
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+        if name.first == UInt8(ascii: ":") {
+            guard name.equals(":status") else { throw .unknownPseudoField }
+            // A section whose first field is another one has failed already, so this status is a second one.
+            guard self.status == 0 else { throw .repeatedPseudoField }
+            try self.writeLine(value)
+            return
+        }
+        guard self.status > 0 else { throw .missingPseudoField }
+        switch try KnownField(checking: name, value) {
+        case .te: throw .connectionField
+        case .contentLength:
+            guard self.length == nil, let length = value.contentLength else { throw .malformedLength }
+            self.length = length
+        case _ where self.text.count >= self.limit: break
+        default:
+            // Left out, since the client gets the node's own answer to its key.
+            if self.change != nil, name.equals("sec-websocket-accept") { return }
+            if name.equals("content-type") { self.isGRPC = value.isGRPC }
+            self.text.appendLine(name, value)
+        }
+    }
+
+    private func writeLine(_ value: UnsafeRawBufferPointer) throws(SectionFault) {
+        let isNumber = value.count == 3 && value.allSatisfy { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
+        let status = isNumber ? value.reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) } : 0
+        // HTTP/2 does not switch protocols (RFC 9113 section 8.6).
+        guard status >= 100, status != 101 else { throw .malformedStatus }
+        self.status = status
+        if self.change != nil, 200..<300 ~= status {
+            self.status = 101
+            self.text.append("HTTP/1.1 101 Switching Protocols\r\n")
+            return
+        }
+        self.text.append("HTTP/1.1 ")
+        self.text.append(value)
+        self.text.append(" ")
+        self.text.append(StatusPhrase.of(status))
+        self.text.append("\r\n")
+    }
+
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+        guard self.status > 0 else { throw .missingPseudoField }
+        let body = try self.endHead(stream, endsStream: endsStream)
+        let isFinal = self.status >= 200 || body == .tunnel
+        stream.responseArrived(head: self.text.bytes, body: body, isFinal: isFinal, endsStream: endsStream)
+    }
+
+    /// Completes the head, and returns the framing of the body.
+    private func endHead(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) -> FramedBody {
+        if self.status == 101, let change = self.change {
+            self.text.append(string: "Connection: Upgrade\r\nUpgrade: \(change.name)\r\n")
+            if let key = change.key { self.text.append(string: "Sec-WebSocket-Accept: \(key.answer)\r\n") }
+            self.text.append("\r\n")
+            return .tunnel
+        }
+        guard self.status >= 200 else {
+            guard !endsStream, self.length == nil else { throw .malformedLength }
+            self.text.append("\r\n")
+            return .none
+        }
+        var body = FramedBody.none
+        if stream.isToHead || self.status == 204 || self.status == 304 {
+            if let length = self.length { self.text.appendLength(length) }
+        } else if endsStream {
+            guard self.length ?? 0 == 0 else { throw .malformedLength }
+            self.text.append("Content-Length: 0\r\n")
+        } else if let length = self.length, !self.isGRPC {
+            body = .length(length)
+            self.text.appendLength(length)
+        } else {
+            // Calls of gRPC need their trailers, for which there is no place behind a body of known length.
+            body = .chunked
+            self.text.append("Transfer-Encoding: chunked\r\n")
+        }
+        // A stream serves one exchange.
+        self.text.append("Connection: close\r\n\r\n")
+        return body
+    }
+}

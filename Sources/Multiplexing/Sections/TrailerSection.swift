@@ -1,0 +1,45 @@
+import HTTPWire
+
+/// A trailer section, which becomes the lines behind a chunked body.
+final class TrailerSection: FieldSection {
+    private var text = GrowingText()
+    /// The status fields that a client of gRPC needs, which are forwarded alone when the section is too long.
+    private var callEnd = GrowingText(capacity: 256)
+    /// The number of fields that have arrived, and the most that are allowed.
+    private var (count, most) = (0, 0)
+
+    /// Bytes of `grpc-message` that are forwarded when the section is too long.
+    private static let messageMax = 4_096
+
+    func begin(_ limits: HeadLimits) {
+        self.begin(limit: limits.headerSize)
+        self.text.clear()
+        self.callEnd.clear()
+        (self.count, self.most) = (0, limits.headerFields)
+    }
+
+    override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
+        guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoField }
+        guard try KnownField(checking: name, value) != .te else { throw .connectionField }
+        self.count += 1
+        if self.text.count < self.limit { self.text.appendLine(name, value) }
+        if name.equals("grpc-status") || name.equals("grpc-message") {
+            self.callEnd.appendLine(name, Self.shortened(value))
+        }
+    }
+
+    /// The beginning of a message, without a part of an escape (`%20`) at its end.
+    private static func shortened(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        guard message.count > self.messageMax else { return message }
+        let start = message.prefix(self.messageMax)
+        let cut = start.suffix(2).lastIndex(of: UInt8(ascii: "%")) ?? start.endIndex
+        return UnsafeRawBufferPointer(rebasing: start[..<cut])
+    }
+
+    override func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {
+        guard endsStream else { throw .unfinishedTrailers }
+        // The empty line counts too.
+        let isTooLong = self.count > self.most || self.text.count + 2 > self.limit
+        try stream.messageEnded(trailers: isTooLong && self.callEnd.count > 0 ? self.callEnd.bytes : self.text.bytes)
+    }
+}

@@ -1,0 +1,187 @@
+import EventLoops
+import HTTPWire
+import Multiplexing
+import NIOCore
+
+/// A stream in the form of a connection with an HTTP/1.1 message each way, so that the code for connections serves
+/// streams too.
+///
+/// Base class of ``DownstreamStream`` and ``UpstreamStream``. Received bytes wait here until they are read, and only then is the
+/// window enlarged; written bytes wait for the stream's window. Confined to its event loop.
+class FramedConnection: Connection, MessageStreamUser {
+    final let stream: MessageStream
+    /// Owned by the subclass.
+    private final unowned(unsafe) let parent: MultiplexedConnection
+    /// Received bytes that were not asked for yet; nil for none.
+    private final var text: ByteBuffer?
+    private final var isAsked = false
+    /// Whether the user is being called; bytes that it asks for meanwhile are delivered after the call.
+    private final var isTelling = false
+    private final var isInputEndTold = false
+    /// Bytes of the own message's body that wait to be sent.
+    private final var body = OutputQueue()
+    private final var hasUnflushed = false
+    /// Whether the user waits for the end of its output.
+    private final var isEnding = false
+    /// Whether the user was not yet told that the connection is over.
+    final private(set) var isOpen = true
+    final var failure: (any Error)?
+
+    init(_ stream: MessageStream, of parent: MultiplexedConnection) {
+        self.stream = stream
+        self.parent = parent
+        super.init()
+    }
+
+    // MARK: Input
+
+    final func keep(_ text: UnsafeRawBufferPointer) {
+        if self.text == nil { self.text = self.parent.worker.buffers.take() }
+        self.text?.writeBytes(text)
+    }
+
+    /// Throws away the received bytes.
+    final func dropText() { self.text = nil }
+
+    func streamChanged(_ news: StreamNews) {
+        if news.contains(.room) { self.roomCame() }
+        self.deliver()
+        if news.contains(.closed) { self.end() }
+    }
+
+    /// Calls the user; bytes that it asks for meanwhile come with the next delivery.
+    final func tell(_ body: (any ConnectionUser) -> Void) {
+        guard let user = self.user else { return }
+        self.isTelling = true
+        body(user)
+        self.isTelling = false
+    }
+
+    /// Whether the other side has finished sending and the user has to be told; in other messages than tunnels the user finds the
+    /// end itself.
+    var hasFinished: Bool { false }
+
+    /// Delivers received bytes if they were asked for, and behind them the end of input.
+    final func deliver() {
+        guard self.isOpen, let user = self.user else { return }
+        var isNews = false
+        if self.isAsked, let text = self.text.take() {
+            self.isAsked = false
+            isNews = true
+            user.received(text)
+            self.parent.worker.buffers.giveBack(text)
+        }
+        if self.text == nil, self.hasFinished, !self.isInputEndTold {
+            self.isInputEndTold = true
+            isNews = true
+            user.inputEnded()
+        }
+        guard isNews else { return }
+        user.readEnded()
+        self.stream.textWasUsed()
+        self.parent.flushLaterIfNeeded()
+    }
+
+    override final func read() {
+        self.isAsked = true
+        if self.text != nil, !self.isTelling { self.parent.worker.continueSoon(self) }
+    }
+
+    override final func becameReady(_ events: SocketEvents, now: UInt64) { self.deliver() }
+
+    override final var mayHaveMore: Bool { false }
+
+    // MARK: Output
+
+    /// The bytes that were written are no message.
+    func messageIsBroken() { self.leave() }
+
+    override final func enqueue(_ bytes: ByteBuffer) {
+        self.hasUnflushed = true
+        var rest = bytes
+        while true {
+            switch rest.withUnsafeReadableBytes({ self.stream.write($0) }) {
+            case .used(let count): rest.moveReaderIndex(forwardBy: count)
+            case .payload(let count):
+                guard let piece = rest.readSlice(length: count) else { return }
+                // Otherwise a sender with one byte in each chunk would have a buffer kept for each.
+                self.body.append(piece, isSlow: true)
+                if self.body.byteCount > Int(self.queueMax) { self.isWritable = false }
+            case .nothing: return
+            case .broken:
+                self.messageIsBroken()
+                return
+            }
+        }
+    }
+
+    override final func flush() {
+        guard self.hasUnflushed else { return }
+        self.hasUnflushed = false
+        self.stream.flush()
+        self.parent.flushLater()
+    }
+
+    override final var needsFlush: Bool { self.hasUnflushed }
+
+    final var waitingBytes: Int { self.body.byteCount }
+
+    final func takeWaiting(into target: UnsafeMutableRawBufferPointer) { self.body.take(into: target) }
+
+    private final func roomCame() {
+        if !self.isWritable, self.body.byteCount <= Int(self.queueMax / 2) {
+            self.isWritable = true
+            self.tell { $0.becameWritable() }
+        }
+        guard self.isEnding, self.stream.isSent else { return }
+        self.isEnding = false
+        self.tell { $0.outputEnded() }
+    }
+
+    override final var queuedBytes: Int { self.stream.isOver ? 0 : self.body.byteCount }
+
+    /// Includes what waits in the connection's socket, which belongs to all streams.
+    override final var untakenBytes: Int { self.queuedBytes + self.parent.untakenBytes }
+
+    // MARK: The end
+
+    /// Leaves the stream, which is reset unless it is over.
+    func leave() {
+        self.stream.leave()
+        self.parent.flushLater()
+    }
+
+    override final func close(isOrderly: Bool) { self.leave() }
+
+    override final func reset() { self.leave() }
+
+    override final func endOutput() {
+        self.flush()
+        self.isEnding = true
+        self.stream.endTunnelOutput()
+        self.parent.flushLater()
+    }
+
+    /// A stream ends by itself when both its messages have ended; only a tunnel has to be ended here.
+    override func closeWhenSent() {
+        self.flush()
+        if self.stream.isTunnel { self.endOutput() }
+    }
+
+    /// Called just before the user is told that the connection is over.
+    func willEnd() {}
+
+    private final func end() {
+        guard self.isOpen else { return }
+        // Both messages may have ended before the user had asked for all bytes.
+        if self.stream.isMessageComplete, self.text != nil {
+            self.isAsked = true
+            self.deliver()
+        }
+        self.willEnd()
+        self.isOpen = false
+        let user = self.user
+        self.user = nil
+        user?.connectionEnded(self.failure)
+    }
+}

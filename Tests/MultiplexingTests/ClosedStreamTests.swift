@@ -1,0 +1,141 @@
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Multiplexing
+
+/// What a client can observe of streams that are over, and of what has no meaning for a connection (RFC 9113 and 7541, by section).
+@Suite("Streams that are over, and frames without a meaning")
+struct ClosedStreamTests {
+    /// Frames, and codes that may end the connection or stream 1: for most of these the RFC leaves the choice.
+    struct Wrong: Sendable, CustomTestStringConvertible {
+        let name: String
+        let codes: Set<Int>
+        let frames: [Frame]
+
+        var testDescription: String { self.name }
+
+        init(_ name: String, _ codes: Set<Int>, _ frames: Frame...) {
+            self.name = name
+            self.codes = codes
+            self.frames = frames
+        }
+    }
+
+    private static let block = Fields(FramePeer.request).block
+    private static let whole = FramePeer.section(1, block)
+    private static let open = FramePeer.section(1, block, isLast: false)
+    private static let reset = Frame(type: Frame.Kind.reset, stream: 1, payload: Frame.number(8, 4))
+
+    private static let begun = Frame(type: Frame.Kind.headers, flags: 1, stream: 1, payload: block)
+
+    private static func data(_ stream: Int) -> Frame {
+        Frame(type: Frame.Kind.data, flags: 1, stream: stream, payload: [1])
+    }
+
+    private static func continuation(_ stream: Int) -> Frame {
+        Frame(type: Frame.Kind.continuation, flags: 4, stream: stream, payload: block)
+    }
+
+    static let wrong: [Wrong] = [
+        Wrong("3.4: another preface", [1], Frame(type: 0x48, flags: 0x54, stream: 0x5450_2F32, payload: [])),
+        Wrong("4.2: HEADERS larger than allowed", [6], FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))),
+        Wrong("5.1: DATA behind a reset", [5], open, reset, data(1)),
+        Wrong("5.1: HEADERS behind a reset", [5], open, reset, whole),
+        Wrong("5.1: CONTINUATION behind a reset", [1, 5], open, reset, continuation(1)),
+        Wrong("5.1: CONTINUATION behind the end", [1, 5], whole, continuation(1)),
+        Wrong("5.1.1: a lower number than before", [1, 5], FramePeer.section(3, block), whole),
+        Wrong("5.5: an unknown frame within a section", [1], begun, Frame(type: 0x42)),
+        Wrong("6.3: PRIORITY of another length", [6], open, Frame(type: 2, stream: 1, payload: [0, 0, 0, 1])),
+        Wrong("6.9: WINDOW_UPDATE of 0 on a stream", [1], open, Frame(type: 8, stream: 1, payload: [0, 0, 0, 0])),
+        Wrong("6.10: CONTINUATION on the connection", [1], begun, continuation(0)),
+        Wrong("6.10: CONTINUATION behind DATA", [1], open, Frame(type: 0, stream: 1, payload: [1]), continuation(1)),
+        Wrong("8.1: a second section that does not end the stream", [1], open, open),
+        Wrong("HPACK 5.2: padding with zeros", [9], FramePeer.section(1, block + [0, 0x81, 0x18, 1, 0x61])),
+        Wrong(
+            "HPACK 5.2: the end of the text within it",
+            [9],
+            FramePeer.section(1, block + [0, 0x84, 0xFF, 0xFF, 0xFF, 0xFF, 1, 0x61])
+        ),
+        Wrong("HPACK 6.1: the index 0", [9], FramePeer.section(1, block + [0x80])),
+    ]
+
+    @Test("what must not be sent there is answered with an error", arguments: wrong)
+    func refused(_ wrong: Wrong) {
+        let client = FramePeer(sendsPreface: !wrong.name.hasPrefix("3.4"))
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        client.send(wrong.frames.flatMap(\.bytes))
+        // As a node does with what is no request.
+        for stream in client.streams where stream.news.contains(.fault) { stream.stream?.leave() }
+        client.read()
+        let code = client.goodbye ?? client.answer(1).reset
+        #expect(code.map(wrong.codes.contains) == true, "\(code ?? -1)")
+    }
+
+    @Test("a stream that both sides have ended may hear more, which costs it nothing")
+    func lateFrames() {
+        let client = FramePeer()
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        client.begin(1)
+        client.send(
+            Frame(type: Frame.Kind.windowUpdate, stream: 1, payload: Frame.number(1, 4)),
+            Self.reset,
+            Frame(type: Frame.Kind.priority, stream: 1, payload: [0, 0, 0, 0, 1])
+        )
+        client.begin(3)
+        #expect(client.answer(3).status == "204" && client.goodbye == nil)
+    }
+
+    @Test("reserved bits, unknown codes and answers to no question mean nothing")
+    func ignored() {
+        let client = FramePeer()
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        var ping = Frame(type: Frame.Kind.ping, payload: Frame.number(7, 8)).bytes
+        ping[5] |= 0x80
+        client.send(ping)
+        #expect(client.frames.last == Frame(type: Frame.Kind.ping, flags: 1, payload: Frame.number(7, 8)))
+        let count = client.frames.count
+        client.send(Frame(type: Frame.Kind.ping, flags: 1, payload: Frame.number(7, 8)))
+        #expect(client.frames.count == count)
+        client.begin(1, isLast: false)
+        client.send(Frame(type: Frame.Kind.reset, stream: 1, payload: Frame.number(0xFF, 4)))
+        client.begin(3)
+        #expect(client.answer(3).status == "204" && client.goodbye == nil)
+        // The client leaves, and what it has asked for is still answered.
+        client.begin(5, isLast: false)
+        client.send(Frame(type: Frame.Kind.goAway, payload: Frame.number(0, 4) + Frame.number(0xFF, 4)))
+        client.sendData("", on: 5, isLast: true)
+        #expect(client.answer(5).status == "204")
+    }
+
+    @Test("of two values of a setting the last one holds, for streams that are open too")
+    func changedWindow() {
+        let client = FramePeer(settings: [(4, 100), (4, 1)])
+        client.begin(1)
+        client.streams[0].write("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nabcde")
+        client.read()
+        #expect(client.answer(1).text == "a")
+        client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(3, 4)))
+        #expect(client.answer(1).text == "abc" && !client.answer(1).isComplete)
+    }
+
+    @Test("a priority that depends on itself harms no other stream")
+    func selfDependence() {
+        let client = FramePeer()
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        client.send(Frame(type: Frame.Kind.priority, stream: 3, payload: [0, 0, 0, 3, 1]))
+        #expect(client.goodbye == nil || client.goodbye == 1)
+    }
+
+    @Test("why a client loses its connection is told")
+    func reasons() {
+        let client = FramePeer()
+        let ping = Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)).bytes
+        client.send([[UInt8]](repeating: ping, count: 1_500).flatMap { $0 })
+        #expect(client.session.abuse == .frames(6))
+        #expect(client.session.abuse?.text == "it sent too many PING frames")
+        let other = FramePeer()
+        other.begin(2)
+        #expect(other.goodbye == 1 && other.session.abuse == nil)
+    }
+}

@@ -1,0 +1,51 @@
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Multiplexing
+
+/// What a peer can observe of this node's own compression (RFC 7541, by section).
+@Suite("Compression of fields")
+struct CompressionTests {
+    private static let answer = "HTTP/1.1 204 No Content\r\nX-Key: 1\r\nX-Other: 2\r\nSet-Cookie: a=b\r\n\r\n"
+
+    /// A field that its receiver must never put into a table.
+    private static func secret(_ name: String, _ value: String) -> [UInt8] {
+        [0x10] + Fields.text(Array(name.utf8)) + Fields.text(Array(value.utf8))
+    }
+
+    @Test("4.2: who allows no table, or a smaller one, is told its size before the next field")
+    func tableSize() {
+        for size in [0, 100] {
+            let client = FramePeer(settings: [(1, size)])
+            client.decoder.limitTable(to: size)
+            client.serve = { stream in stream.write(Self.answer) }
+            for stream in [1, 3, 5] {
+                client.begin(stream)
+                #expect(client.answer(stream).sections.first?.first(name: "x-other") == "2")
+            }
+            #expect(!client.isGarbled)
+            // In the middle of a connection too, and twice before the next section.
+            for next in [50, 4_096] {
+                client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(1, 2) + Frame.number(next, 4)))
+                client.decoder.limitTable(to: next)
+            }
+            client.begin(7)
+            #expect(client.answer(7).sections.first?.first(name: "x-other") == "2" && !client.isGarbled)
+        }
+    }
+
+    @Test("6.2.3: fields that came as secrets go on as secrets, and so do those whose values always are")
+    func secrets() {
+        let client = FramePeer()
+        client.send(FramePeer.section(1, Fields(FramePeer.request).block + Self.secret("x-key", "1")))
+        #expect(client.streams[0].stream?.secretNames == [Array("x-key".utf8)])
+        client.streams[0].write(Self.answer)
+        client.read()
+        #expect(client.decoder.secretNames == ["x-key", "set-cookie"])
+        let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
+        backend.send(Frame(type: Frame.Kind.settings))
+        _ = backend.ask("GET / HTTP/1.1\r\nHost: a\r\nAuthorization: b\r\nCookie: c\r\nX-Key: d\r\n\r\n")
+        #expect(backend.decoder.secretNames == ["authorization", "cookie"])
+    }
+}

@@ -1,0 +1,245 @@
+import HTTPWire
+import TestSupport
+
+@testable import Multiplexing
+
+/// The user of a stream in tests, which keeps the received text and the body that waits to be sent.
+final class TestStream: MessageStreamUser {
+    /// The stream; nil until it is known.
+    var stream: MessageStream?
+    private(set) var text: [UInt8] = []
+    private(set) var news: StreamNews = []
+    private var waiting: [UInt8] = []
+    /// Called with the stream's events.
+    var changed: ((StreamNews) -> Void)?
+
+    var waitingBytes: Int { self.waiting.count }
+    var string: String { String(decoding: self.text, as: UTF8.self) }
+
+    func keep(_ text: UnsafeRawBufferPointer) { self.text += text }
+
+    func takeWaiting(into target: UnsafeMutableRawBufferPointer) {
+        target.copyBytes(from: self.waiting.prefix(target.count))
+        self.waiting.removeFirst(target.count)
+    }
+
+    func streamChanged(_ news: StreamNews) {
+        self.news.formUnion(news)
+        self.changed?(news)
+    }
+
+    /// Writes a part of a message in HTTP/1.1; returns false when the session does not accept it.
+    @discardableResult
+    func write(_ text: String) -> Bool { self.write(Array(text.utf8)) }
+
+    @discardableResult
+    func write(_ bytes: [UInt8]) -> Bool {
+        guard let stream = self.stream else { return false }
+        var rest = bytes[...]
+        while true {
+            switch rest.withUnsafeBytes({ stream.write($0) }) {
+            case .used(let count): rest = rest.dropFirst(count)
+            case .payload(let count):
+                self.waiting += rest.prefix(count)
+                rest = rest.dropFirst(count)
+            case .nothing:
+                stream.flush()
+                return true
+            case .broken: return false
+            }
+        }
+    }
+}
+
+/// A session, and its other side, which sends the frames that a test chooses.
+final class FramePeer: StreamSessionUser {
+    /// The received parts of an answer.
+    struct Answer: Equatable {
+        var sections: [Fields] = []
+        var body: [UInt8] = []
+        /// The code that the stream was reset with.
+        var reset: Int?
+        var isComplete = false
+
+        var status: String? { self.sections.first?.first(name: ":status") }
+        var text: String { String(decoding: self.body, as: UTF8.self) }
+    }
+
+    static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
+    static let request: [(String, String)] = [
+        (":method", "GET"), (":scheme", "https"), (":authority", "a.example"), (":path", "/"),
+    ]
+
+    private(set) var session: HTTP2Session!
+    /// The streams in the order of their requests.
+    private(set) var streams: [TestStream] = []
+    /// The session's frames for the connection itself.
+    private(set) var frames: [Frame] = []
+    private(set) var answers: [Int: Answer] = [:]
+    /// Called when a request is complete.
+    var serve: ((TestStream) -> Void)?
+    /// Nanoseconds of the test's clock.
+    var now: UInt64 = 1_000_000_000
+    let decoder = FieldDecoder()
+    private var unread: ArraySlice<UInt8> = []
+    private var block: [UInt8] = []
+    /// Whether the session has sent bytes that are no valid frame.
+    var isGarbled: Bool { self.isUndecodable || !self.unread.isEmpty }
+    private var isUndecodable = false
+    /// The most bytes that the session gets at a time.
+    var readSize = Int.max
+
+    /// A client of a server's session; both sides have sent their first frames.
+    init(
+        limits: HeadLimits = HeadLimits(headerSize: 32_768, headerFields: 100),
+        streams: Int = 100,
+        takesTunnels: Bool = true,
+        settings: [(Int, Int)] = [],
+        sendsPreface: Bool = true
+    ) {
+        let configuration = HTTP2Configuration(serving: limits, streams: streams, takesTunnels: takesTunnels)
+        let workspace = SectionWorkspace(randomWord: { 0x0123_4567_89AB_CDEF })
+        self.session = HTTP2Session(configuration, isSecure: true, workspace: workspace)
+        self.session.user = self
+        let payload = settings.flatMap { Frame.number($0.0, 2) + Frame.number($0.1, 4) }
+        if sendsPreface { self.send(Self.preface + Frame(type: Frame.Kind.settings, payload: payload).bytes) }
+    }
+
+    /// A backend of a client's session, which has sent nothing yet; with `passesOn` the session's output is kept for another
+    /// session.
+    init(asking limits: HeadLimits, window: Int = BodyWindow.fullSize, passesOn: Bool = false) {
+        let configuration = HTTP2Configuration(asking: limits, window: window)
+        self.session = HTTP2Session(configuration, isSecure: false, workspace: SectionWorkspace(randomWord: { 0 }))
+        self.passesOn = passesOn
+        self.read()
+    }
+
+    /// The server's end of a client's session.
+    init(joining client: FramePeer) {
+        let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
+        let configuration = HTTP2Configuration(serving: limits, streams: 100, takesTunnels: false)
+        self.session = HTTP2Session(configuration, isSecure: false, workspace: SectionWorkspace(randomWord: { 0 }))
+        self.session.user = self
+        self.passesOn = true
+    }
+
+    /// Whether the session's output is kept for another session.
+    private var passesOn = false
+
+    /// Passes the output of each of two sessions to the other one.
+    func exchange(with other: FramePeer) {
+        for (from, to) in [(other, self), (self, other)] {
+            from.read()
+            let bytes = Array(from.unread)
+            from.unread = []
+            bytes.withUnsafeBytes { to.session.receive($0, now: to.now) }
+            to.session.tellUsers()
+            for stream in to.streams { stream.stream?.textWasUsed() }
+            to.serveComplete()
+        }
+    }
+
+    /// Starts a request in a client's session.
+    func ask(_ head: String) -> TestStream {
+        let user = TestStream()
+        let stream = self.session.makeStream()
+        stream.user = user
+        user.stream = stream
+        self.streams.append(user)
+        user.write(head)
+        self.read()
+        return user
+    }
+
+    func user(for stream: MessageStream) -> any MessageStreamUser {
+        let user = TestStream()
+        user.stream = stream
+        self.streams.append(user)
+        return user
+    }
+
+    func send(_ frames: Frame...) { self.send(frames.flatMap(\.bytes)) }
+
+    /// Sends bytes, and reads the session's output.
+    func send(_ bytes: [UInt8]) {
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let piece = Array(rest.prefix(self.readSize))
+            rest = rest.dropFirst(piece.count)
+            piece.withUnsafeBytes { self.session.receive($0, now: self.now) }
+            self.session.tellUsers()
+            self.serveComplete()
+            self.read()
+        }
+    }
+
+    private func serveComplete() {
+        guard let serve = self.serve else { return }
+        for stream in self.streams where stream.news.contains(.complete) {
+            if self.served.insert(ObjectIdentifier(stream)).inserted { serve(stream) }
+        }
+    }
+
+    private var served: Set<ObjectIdentifier> = []
+
+    /// Reads the session's output.
+    func read() {
+        var target = [UInt8](repeating: 0, count: 40_000)
+        while true {
+            let count = target.withUnsafeMutableBytes { self.session.produce(into: $0) }
+            self.unread += target.prefix(count)
+            self.session.tellUsers()
+            if count == 0, !self.session.hasMore { break }
+        }
+        guard !self.passesOn else { return }
+        // A client's session begins with a preface.
+        if self.unread.starts(with: Self.preface) { self.unread = self.unread.dropFirst(Self.preface.count) }
+        while let frame = Frame(from: &self.unread) { self.take(frame) }
+    }
+
+    private func take(_ frame: Frame) {
+        switch frame.type {
+        case Frame.Kind.headers, Frame.Kind.continuation:
+            self.block += frame.payload
+            if frame.type == Frame.Kind.headers, frame.isLast {
+                self.answers[frame.stream, default: Answer()].isComplete = true
+            }
+            guard frame.flags & 4 != 0 else { return }
+            if let fields = try? self.decoder.decode(self.block) {
+                self.answers[frame.stream, default: Answer()].sections.append(fields)
+            } else {
+                self.isUndecodable = true
+            }
+            self.block = []
+        case Frame.Kind.data:
+            self.answers[frame.stream, default: Answer()].body += frame.payload
+            if frame.isLast { self.answers[frame.stream]?.isComplete = true }
+        case Frame.Kind.reset: self.answers[frame.stream, default: Answer()].reset = frame.number()
+        default: self.frames.append(frame)
+        }
+    }
+
+    /// Sends a section of fields.
+    func begin(_ stream: Int, _ fields: [(String, String)] = request, isLast: Bool = true) {
+        self.send(Self.section(stream, Fields(fields).block, isLast: isLast))
+    }
+
+    /// A HEADERS frame with a whole block.
+    static func section(_ stream: Int, _ block: [UInt8], isLast: Bool = true) -> Frame {
+        Frame(type: Frame.Kind.headers, flags: isLast ? 5 : 4, stream: stream, payload: block)
+    }
+
+    func sendData(_ text: String, on stream: Int, isLast: Bool = false) {
+        self.send(Frame(type: Frame.Kind.data, flags: isLast ? 1 : 0, stream: stream, payload: Array(text.utf8)))
+    }
+
+    func answer(_ stream: Int) -> Answer { self.answers[stream] ?? Answer() }
+
+    /// The error code of the last GOAWAY; nil while there was none.
+    var goodbye: Int? { self.frames.last { $0.type == Frame.Kind.goAway }?.number(at: 4) }
+
+    /// The bytes that were granted on a stream; 0 stands for the connection.
+    func granted(_ stream: Int) -> Int {
+        self.frames.filter { $0.type == Frame.Kind.windowUpdate && $0.stream == stream }.reduce(0) { $0 + $1.number() }
+    }
+}

@@ -1,0 +1,202 @@
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Multiplexing
+
+@Suite("Requests of HTTP/2 as text")
+struct RequestTests {
+    static let line = FramePeer.request
+
+    /// The text of a request, or what is wrong with it.
+    private func outcome(_ fields: [(String, String)], isLast: Bool = true) -> (text: String, fault: SectionFault?) {
+        let client = FramePeer()
+        client.begin(1, fields, isLast: isLast)
+        return (client.streams.first?.string ?? "", client.streams.first?.stream?.fault?.rule)
+    }
+
+    @Test("a section becomes a head")
+    func head() {
+        let head = outcome(Self.line + [("accept", "*/*"), ("x-a", "1"), ("x-a", "2")]).text
+        #expect(head == "GET / HTTP/1.1\r\nHost: a.example\r\naccept: */*\r\nx-a: 1\r\nx-a: 2\r\n\r\n")
+    }
+
+    @Test("cookies are joined")
+    func cookies() {
+        let head = outcome(Self.line + [("cookie", "a=1"), ("accept", "*/*"), ("cookie", "b=2"), ("cookie", "c=3")])
+            .text
+        #expect(head.contains("\r\nCookie: a=1; b=2; c=3\r\n") && !head.contains("cookie:"))
+    }
+
+    @Test("the body's framing is what the section says")
+    func framing() {
+        let none = outcome(Self.line).text
+        #expect(!none.contains("Content-Length") && !none.contains("Transfer-Encoding"))
+        #expect(outcome(Self.line + [("content-length", "0")]).text.contains("\r\nContent-Length: 0\r\n"))
+        let known = outcome(Self.line + [("content-length", "007")], isLast: false)
+        #expect(known.text.contains("\r\nContent-Length: 7\r\n"))
+        #expect(outcome(Self.line, isLast: false).text.contains("\r\nTransfer-Encoding: chunked\r\n"))
+        // Servers of HTTP/1.1 may want to be told that there is nothing.
+        let post = [(":method", "POST")] + Self.line.dropFirst()
+        #expect(outcome(post).text.contains("\r\nContent-Length: 0\r\n"))
+    }
+
+    @Test("Host may stand for the authority or repeat it, with the scheme's port or without")
+    func host() {
+        let fields = Self.line.filter { $0.0 != ":authority" }
+        #expect(outcome(fields + [("host", "b.example")]).text.contains("\r\nhost: b.example\r\n"))
+        for host in ["A.example", "a.example:443"] {
+            let both = outcome(Self.line + [("host", host)]).text
+            #expect(both.contains("\r\nHost: a.example\r\n") && !both.contains("host:"))
+        }
+        #expect(outcome(Self.line + [("host", "a.example:80")]).fault == .differingHosts)
+    }
+
+    private static let connect = [(":method", "CONNECT"), (":protocol", "WebSocket")] + line.dropFirst()
+
+    @Test("a tunnel is asked for as over HTTP/1.1")
+    func tunnel() throws {
+        let client = FramePeer()
+        client.begin(1, Self.connect + [("sec-websocket-key", "own"), ("origin", "a")], isLast: false)
+        let stream = try #require(client.streams.first?.stream)
+        let key = try #require(stream.key)
+        let expected =
+            "GET / HTTP/1.1\r\nHost: a.example\r\nConnection: close, Upgrade\r\nUpgrade: WebSocket\r\n"
+            + "Sec-WebSocket-Key: \(key.text)\r\norigin: a\r\n\r\n"
+        #expect(client.streams[0].string == expected && stream.asksForProtocol && key.text.utf8.count == 24)
+        client.sendData("GET /", on: 1)
+        #expect(client.streams[0].string == expected + "GET /")
+        for name in ["", "a, b", "a b", "a/", "a/b/c"] {
+            var fields = Self.connect
+            fields[1].1 = name
+            #expect(outcome(fields, isLast: false).fault == .malformedValue, "\(name)")
+        }
+        #expect(outcome(Self.connect + [("content-length", "0")], isLast: false).fault == .malformedLength)
+    }
+
+    /// A header section that is refused.
+    struct Refused: Sendable, CustomTestStringConvertible {
+        let fault: SectionFault
+        let fields: [(String, String)]
+
+        var testDescription: String { "\(self.fault): \(self.fields.suffix(2))" }
+
+        /// A good one with more behind it.
+        init(_ fault: SectionFault, _ more: (String, String)...) {
+            self.fault = fault
+            self.fields = RequestTests.line + more
+        }
+
+        /// A good one with another value of a pseudo field, or without it.
+        init(_ fault: SectionFault, _ name: String, is value: String?) {
+            self.fault = fault
+            self.fields = RequestTests.line.compactMap { field in
+                if field.0 != name { field } else if let value { (name, value) } else { nil }
+            }
+        }
+
+        /// A good one behind another field.
+        init(_ fault: SectionFault, first: (String, String)) {
+            self.fault = fault
+            self.fields = [first] + RequestTests.line
+        }
+    }
+
+    static let refused: [Refused] = [
+        Refused(.malformedName, ("X-A", "1")), Refused(.malformedName, ("", "1")),
+        Refused(.malformedName, ("x a", "1")),
+        Refused(.malformedName, ("x\r\ny", "1")), Refused(.malformedName, ("x:", "1")),
+        Refused(.malformedValue, ("x", "1\r\nhost: b")), Refused(.malformedValue, ("x", "1\n")),
+        Refused(.malformedValue, ("x", "a\0b")), Refused(.malformedValue, ("x", " 1")),
+        Refused(.malformedValue, ("x", "1\t")),
+        Refused(.connectionField, ("connection", "close")), Refused(.connectionField, ("keep-alive", "1")),
+        Refused(.connectionField, ("proxy-connection", "close")), Refused(.connectionField, ("upgrade", "h2c")),
+        Refused(.connectionField, ("transfer-encoding", "chunked")), Refused(.connectionField, ("te", "gzip")),
+        Refused(.connectionField, ("te", "trailers, gzip")), Refused(.differingHosts, ("host", "b.example")),
+        Refused(.malformedLength, ("content-length", "+1")), Refused(.malformedLength, ("content-length", "1, 1")),
+        Refused(.malformedLength, ("content-length", "")), Refused(.malformedLength, ("content-length", "1")),
+        Refused(.malformedLength, ("content-length", "0"), ("content-length", "0")),
+        Refused(.malformedLength, ("content-length", "99999999999999999999")),
+        Refused(.unknownPseudoField, (":status", "200")), Refused(.unknownPseudoField, (":protocol", "websocket")),
+        Refused(.repeatedPseudoField, (":path", "/")), Refused(.repeatedPseudoField, (":authority", "b")),
+        Refused(.missingPseudoField, first: ("x", "1")), Refused(.misplacedPseudoField, ("x", "1"), (":path", "/")),
+        Refused(.missingPseudoField, ":method", is: nil), Refused(.missingPseudoField, ":scheme", is: nil),
+        Refused(.missingPseudoField, ":path", is: nil), Refused(.missingPseudoField, ":authority", is: ""),
+        Refused(.malformedMethod, ":method", is: "GET / HTTP/1.1"), Refused(.malformedMethod, ":method", is: ""),
+        Refused(.malformedPath, ":path", is: "/ HTTP/1.1"), Refused(.malformedPath, ":path", is: ""),
+        Refused(.malformedPath, ":path", is: "http://b/"), Refused(.malformedPath, ":path", is: "*"),
+        Refused(.malformedPath, ":path", is: "/#a"), Refused(.malformedPath, ":path", is: "x"),
+        Refused(.malformedValue, ":path", is: "/\r\nx: 1"), Refused(.unknownScheme, ":scheme", is: "ftp"),
+        Refused(.connectUnsupported, ":method", is: "CONNECT"),
+    ]
+
+    @Test(
+        "a malformed request is refused, answered, and reset with PROTOCOL_ERROR; the connection goes on",
+        arguments: refused
+    )
+    func malformed(_ refused: Refused) {
+        let client = FramePeer()
+        client.begin(1, refused.fields)
+        #expect(client.streams[0].stream?.fault?.rule == refused.fault)
+        client.streams[0].write("HTTP/1.1 400 Bad Request\r\nContent-Length: 3\r\n\r\nno\n")
+        client.read()
+        let answer = client.answer(1)
+        #expect(answer.status == "400" && answer.text == "no\n" && !answer.isComplete && answer.reset == 1)
+        client.begin(3)
+        #expect(client.streams[1].text.count > 0 && client.goodbye == nil)
+    }
+
+    @Test("values keep their bytes")
+    func bytes() {
+        let client = FramePeer()
+        let value: [UInt8] = [0x63, 0xE9, 0xC3, 0xA9, 0x09, 0xFF]
+        var block: [UInt8] = Fields(Self.line).block
+        for part in [[0], Fields.text([0x78]), Fields.text(value)] as [[UInt8]] { block += part }
+        client.send(FramePeer.section(1, block))
+        let field: [UInt8] = Array("x: ".utf8) + value + Array("\r\n\r\n".utf8)
+        #expect(Array(client.streams[0].text.suffix(13)) == field)
+    }
+
+    @Test("a head beyond its limit is cut off behind it, on the first request too, and costs no more than that")
+    func tooLong() {
+        let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10))
+        for stream in [1, 3] {
+            let more = (0..<100).map { ("x-\($0)", String(repeating: "a", count: 300)) }
+            let block = Fields(Self.line + more).block
+            client.send(
+                Frame(type: Frame.Kind.headers, flags: 1, stream: stream, payload: Array(block.prefix(16_384))),
+                Frame(type: Frame.Kind.continuation, flags: 4, stream: stream, payload: Array(block.dropFirst(16_384)))
+            )
+        }
+        for stream in client.streams { #expect(2_048..<2_600 ~= stream.text.count && stream.stream?.fault == nil) }
+        #expect(client.streams.count == 2 && client.goodbye == nil)
+    }
+
+    @Test("a body becomes chunks or plain bytes, and its end is told")
+    func bodies() {
+        let client = FramePeer()
+        client.begin(1, isLast: false)
+        client.sendData("abc", on: 1)
+        client.begin(1, [("x-sum", "1")])
+        #expect(client.streams[0].string.hasSuffix("\r\n\r\n3\r\nabc\r\n0\r\nx-sum: 1\r\n\r\n"))
+        client.begin(3, Self.line + [("content-length", "5")], isLast: false)
+        client.sendData("ab", on: 3)
+        #expect(!client.streams[1].news.contains(.complete))
+        client.sendData("cde", on: 3, isLast: true)
+        #expect(client.streams[1].string.hasSuffix("\r\n\r\nabcde") && client.streams[1].news.contains(.complete))
+    }
+
+    @Test("a body that is not as long as was said, or goes on wrongly, is a fault", arguments: 0..<5)
+    func wrongBodies(kind: Int) {
+        let client = FramePeer()
+        client.begin(1, Self.line + (kind < 3 ? [("content-length", "3")] : []), isLast: false)
+        switch kind {
+        case 0: client.sendData("ab", on: 1, isLast: true)
+        case 1: client.sendData("abcd", on: 1)
+        case 2: client.begin(1, [("x", "1")])
+        case 3: client.begin(1, [("x", "1")], isLast: false)
+        default: client.begin(1, [(":path", "/")])
+        }
+        #expect(client.streams[0].stream?.fault != nil && client.goodbye == nil)
+    }
+}

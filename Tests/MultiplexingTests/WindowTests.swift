@@ -1,0 +1,82 @@
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Multiplexing
+
+@Suite("Flow control of HTTP/2")
+struct WindowTests {
+    private static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+
+    @Test("a client gets no more than its windows hold, and the rest when it grants more")
+    func clientsWindows() {
+        let client = FramePeer(settings: [(4, 100)])
+        client.begin(1)
+        client.streams[0].write("HTTP/1.1 200 OK\r\nContent-Length: 250\r\n\r\n" + String(repeating: "x", count: 250))
+        client.read()
+        #expect(client.answer(1).body.count == 100 && client.streams[0].waitingBytes == 150)
+        client.send(Frame(type: Frame.Kind.windowUpdate, stream: 1, payload: Frame.number(100, 4)))
+        #expect(client.answer(1).body.count == 200 && !client.answer(1).isComplete)
+        // SETTINGS change the windows of streams that are open.
+        client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(150, 4)))
+        #expect(client.answer(1).body.count == 250 && client.answer(1).isComplete)
+    }
+
+    @Test("an answer ends where the window is below zero")
+    func belowZero() {
+        for end in ["0\r\n\r\n", "0\r\nx: 1\r\n\r\n"] {
+            let client = FramePeer()
+            client.begin(1)
+            client.streams[0].write(Self.chunked + "3\r\nabc\r\n")
+            client.read()
+            client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(0, 4)))
+            client.streams[0].write(end)
+            client.read()
+            #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
+        }
+    }
+
+    @Test("a client may send more of a body when it was used, and much more when it flows")
+    func ownWindows() {
+        let client = FramePeer()
+        #expect(client.granted(0) == (1 << 20) - 65_535)
+        client.begin(1, isLast: false)
+        let piece = String(repeating: "x", count: 16_000)
+        for _ in 0..<4 { client.sendData(piece, on: 1) }
+        #expect(client.granted(1) == 0)
+        client.streams[0].stream?.textWasUsed()
+        client.read()
+        #expect(client.granted(1) == 64_000)
+        for _ in 0..<4 {
+            client.sendData(piece, on: 1)
+            client.streams[0].stream?.textWasUsed()
+            client.read()
+        }
+        #expect(client.granted(1) >= 262_144 - 65_535)
+        // All streams together are granted theirs at once.
+        #expect(client.granted(0) > 1 << 20 || client.granted(0) == (1 << 20) - 65_535)
+    }
+
+    @Test("who sends more than the window holds is told so")
+    func overrun() {
+        let client = FramePeer()
+        client.begin(1, isLast: false)
+        for _ in 0..<5 { client.sendData(String(repeating: "x", count: 16_000), on: 1) }
+        #expect(client.answer(1).reset == 3 && client.goodbye == nil)
+    }
+
+    @Test("what is written fits the memory that is given, in frames that are worth it")
+    func memory() {
+        let client = FramePeer(settings: [(4, 1 << 20)])
+        client.send(Frame(type: Frame.Kind.windowUpdate, payload: Frame.number(1 << 20, 4)))
+        client.begin(1)
+        client.streams[0].write("HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n")
+        client.streams[0].write([UInt8](repeating: 1, count: 100_000))
+        var target = [UInt8](repeating: 0, count: 32_000)
+        var sizes: [Int] = []
+        repeat {
+            sizes.append(target.withUnsafeMutableBytes { client.session.produce(into: $0) })
+        } while client.session.hasMore
+        #expect(sizes.reduce(0, +) > 100_000 && sizes.count <= 4)
+    }
+}

@@ -1,0 +1,167 @@
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Multiplexing
+
+@Suite("Text of HTTP/1.1 as frames")
+struct WrittenMessageTests {
+    /// What a client gets for a response in pieces.
+    private func answer(
+        _ pieces: [String],
+        to method: String = "GET",
+        _ more: (String, String)...,
+        whole: Bool = true
+    ) -> (answer: FramePeer.Answer, isTaken: Bool) {
+        let client = FramePeer()
+        let fields = [(":method", method)] + FramePeer.request.dropFirst() + more
+        client.begin(1, fields, isLast: whole)
+        var isTaken = true
+        for piece in pieces where !client.streams[0].write(piece) { isTaken = false }
+        client.read()
+        return (client.answer(1), isTaken)
+    }
+
+    private static func text(_ fields: Fields?) -> String {
+        (fields.map { $0.map { "\($0.name)=\($0.value)" } } ?? []).joined(separator: " ")
+    }
+
+    @Test("a known length ends the stream with its last byte")
+    func length() {
+        let head = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-A: b  c\r\nConnection: close\r\n\r\n"
+        let answer = answer([head + "ab", "cde"]).answer
+        #expect(Self.text(answer.sections.first) == ":status=200 content-length=5 x-a=b  c")
+        #expect(answer.text == "abcde" && answer.isComplete && answer.reset == nil && answer.sections.count == 1)
+    }
+
+    @Test("what has no body is a section alone")
+    func withoutBody() {
+        for head in ["200 OK\r\nContent-Length: 0", "204 No Content", "304 Not Modified\r\nContent-Length: 7"] {
+            let answer = answer(["HTTP/1.1 \(head)\r\n\r\n"]).answer
+            #expect(answer.isComplete && answer.body.isEmpty && answer.sections.count == 1)
+        }
+        // The body that the node writes to what it took for another method goes nowhere.
+        let toHead = answer(["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "abcde"], to: "HEAD").answer
+        #expect(toHead.isComplete && toHead.body.isEmpty)
+    }
+
+    @Test("chunks lose their framing, and trailers are a section of their own")
+    func chunks() {
+        let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+        let plain = answer([head, "2\r\nab\r\n", "3\r\n", "cde", "\r\n0\r\n\r\n"]).answer
+        #expect(Self.text(plain.sections.first) == ":status=200" && plain.text == "abcde" && plain.isComplete)
+        let call = answer([head + "1\r\na\r\n0\r\nGrpc-Status: 0\r\n", "Grpc-Message: a: b\r\n\r\n"]).answer
+        #expect(Self.text(call.sections.last) == "grpc-status=0 grpc-message=a: b" && call.isComplete)
+    }
+
+    @Test("interim heads come before, and behind a change of the protocol come its bytes")
+    func interim() {
+        let early = "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
+        let answer = answer(["HTTP/1.1 100 Continue\r\n\r\n" + early, "HTTP/1.1 204 No Content\r\n\r\n"]).answer
+        #expect(answer.sections.map { Self.text($0) } == [":status=100", ":status=103 link=</a>", ":status=204"])
+        let client = FramePeer()
+        client.begin(1, [(":method", "CONNECT"), (":protocol", "a")] + FramePeer.request.dropFirst(), isLast: false)
+        let head = "HTTP/1.1 101 Go\r\nConnection: Upgrade\r\nUpgrade: a\r\nSec-WebSocket-Accept: b\r\nX: 1\r\n\r\n"
+        for piece in [head + "HTTP/1.1", "more"] { client.streams[0].write(piece) }
+        client.read()
+        #expect(
+            Self.text(client.answer(1).sections.first) == ":status=200 x=1" && client.answer(1).text == "HTTP/1.1more"
+        )
+        client.streams[0].stream?.endTunnelOutput()
+        client.streams[0].stream?.flush()
+        client.read()
+        #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
+    }
+
+    @Test("a failed call of gRPC is a section alone, without a length")
+    func failedCall() {
+        let head = "HTTP/1.1 200 OK\r\nGrpc-Status: 14\r\nContent-Length: 0\r\n\r\n"
+        let answer = answer([head], to: "POST", ("content-type", "application/grpc")).answer
+        #expect(Self.text(answer.sections.first) == ":status=200 grpc-status=14" && answer.isComplete)
+    }
+
+    @Test("a call that cannot go on ends with a status behind what was sent of its answer")
+    func endedCall() {
+        let client = FramePeer()
+        let fields = [(":method", "POST")] + FramePeer.request.dropFirst() + [("content-type", "application/grpc")]
+        client.begin(1, fields, isLast: false)
+        client.streams[0].write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n")
+        client.streams[0].stream?.endCall("grpc-status: 4\r\n")
+        client.streams[0].stream?.leave()
+        client.read()
+        let answer = client.answer(1)
+        #expect(answer.text == "abc" && Self.text(answer.sections.last) == "grpc-status=4")
+        #expect(answer.isComplete && answer.reset == 0)
+    }
+
+    @Test("what is no response is told so")
+    func broken() {
+        #expect(!answer(["nonsense\r\n\r\n"]).isTaken && !answer(["HTTP/1.1 200 OK\r\n\r\n"]).isTaken)
+        #expect(!answer(["HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "x\r\n"]).isTaken)
+    }
+
+    @Test("heads as long as they like go out in several frames, with all their bytes")
+    func longHead() {
+        let value = String(repeating: "\\", count: 100_000) + "é"
+        let answer = answer(["HTTP/1.1 204 No Content\r\nX: \(value)\r\n\r\n"]).answer
+        // The decoder of the library takes 64 KiB a field.
+        #expect(answer.sections.isEmpty || answer.sections.first?.first(name: "x") == value)
+        let cookies = (0..<90).map { "Set-Cookie: c\($0)=\(String(repeating: "x", count: 1_000))\r\n" }.joined()
+        #expect(self.answer(["HTTP/1.1 204 No Content\r\n\(cookies)\r\n"]).answer.sections.first?.count == 91)
+    }
+
+    @Test("an answer before the request's end is given whole, and the rest of that is refused when the client has it")
+    func early() {
+        for head in ["200 OK\r\nContent-Length: 2\r\n\r\nok", "204 No Content\r\n\r\n"] {
+            let client = FramePeer()
+            for stream in [1, 3, 5] { client.begin(stream, isLast: false) }
+            for stream in client.streams[..<2] { stream.write("HTTP/1.1 \(head)") }
+            client.read()
+            #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
+            // The client may still end it by itself.
+            client.sendData("abc", on: 3, isLast: true)
+            let pings = client.frames.filter { $0.type == Frame.Kind.ping }
+            #expect(pings.count == 1)
+            client.send(Frame(type: Frame.Kind.ping, flags: 1, payload: pings[0].payload))
+            #expect(client.answer(1).reset == 0 && client.answer(3).reset == nil && client.answer(5).reset == nil)
+            // One that acknowledges nothing loses the stream all the same.
+            client.streams[2].write("HTTP/1.1 \(head)")
+            client.read()
+            client.streams[2].stream?.leave()
+            client.read()
+            #expect(client.answer(5).isComplete && client.answer(5).reset == 8)
+        }
+    }
+
+    // MARK: Requests
+
+    private func asked(_ text: String) -> FramePeer.Answer {
+        let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
+        backend.send(Frame(type: Frame.Kind.settings))
+        _ = backend.ask(text)
+        return backend.answer(1)
+    }
+
+    @Test("a request's head becomes a section, with the scheme that its client used")
+    func request() {
+        let head =
+            "GET /a?b=1 HTTP/1.1\r\nUser-Agent: x\r\nHost: a.example:80\r\nVia: 1.1 apus\r\nConnection: close\r\n"
+        let line = ":method=GET :scheme=http :authority=a.example:80 :path=/a?b=1 user-agent=x via=1.1 apus"
+        let asked = asked(head + "\r\n")
+        #expect(Self.text(asked.sections.first) == line && asked.isComplete)
+        #expect(self.asked(head + "X-Forwarded-Proto: https\r\n\r\n").sections.first?.first(name: ":scheme") == "https")
+        let call = "POST / HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
+        #expect(self.asked(call + "0\r\n\r\n").sections.first?.first(name: "te") == "trailers")
+    }
+
+    @Test("a request's body and trailers follow it")
+    func requestBody() {
+        let chunked = asked(
+            "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\nX: 1\r\n\r\n"
+        )
+        #expect(chunked.text == "abc" && chunked.sections.count == 2 && chunked.isComplete)
+        let known = asked("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc")
+        #expect(known.text == "abc" && known.sections.first?.first(name: "content-length") == "3" && known.isComplete)
+        #expect(asked("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n").isComplete)
+    }
+}
