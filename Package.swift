@@ -56,6 +56,13 @@ let package = Package(
     targets: [
         .systemLibrary(name: "CLinux"),
         .target(name: "CVersion"),
+        // The archives, since Debian 12 and 13 have no version of these libraries in common.
+        .target(
+            name: "CQUIC",
+            linkerSettings: [":libngtcp2_crypto_gnutls.a", ":libngtcp2.a", ":libnghttp3.a", "gnutls"].map {
+                .linkedLibrary($0)
+            }
+        ),
         .target(name: "Base"),
         .target(name: "Systemd", dependencies: ["CLinux", "CSystemd"]),
         .target(name: "Logs", dependencies: modules(["Base", "CLinux"], and: logging)),
@@ -67,7 +74,7 @@ let package = Package(
         .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
         .target(name: "Access", dependencies: ["Base", "CCrypt", "Cryptography", "HTTPWire"]),
-        .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "Cryptography", "HTTPWire"]),
+        .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "CQUIC", "Cryptography", "HTTPWire"]),
         .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
         .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
         // Not plain "Configuration": swift-configuration has a module of that name.
@@ -175,7 +182,11 @@ let package = Package(
         .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs"], and: logging)),
         .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
         .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
-        .testTarget(name: "MultiplexingTests", dependencies: ["Multiplexing", "HTTPWire", "TestSupport"]),
+        .target(name: "CQUICClient", dependencies: ["CQUIC"], path: "Tests/CQUICClient"),
+        .testTarget(
+            name: "MultiplexingTests",
+            dependencies: ["Base", "CQUICClient", "Cryptography", "HTTPWire", "Multiplexing", "TestSupport"]
+        ),
         .testTarget(name: "EncodersTests", dependencies: ["CZlib", "CZstd", "Encoders", "HTTPWire"]),
         .testTarget(name: "BalancingTests", dependencies: ["Balancing", "Base"], exclude: ["Fixtures"]),
         .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),

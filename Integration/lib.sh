@@ -6,8 +6,8 @@ APUS_STARTED=$SECONDS
 
 # Debian packages that a build needs besides the Swift toolchain, and programs that the tests use as clients and servers.
 APUS_BUILD_PACKAGES=(
-    ca-certificates g++ git libc-ares-dev libgnutls28-dev libisal-dev libnghttp2-dev libpcre2-dev libsystemd-dev libyaml-dev
-    libzstd-dev nettle-dev pkg-config zlib1g-dev
+    ca-certificates g++ git libc-ares-dev libgnutls28-dev libisal-dev libnghttp2-dev libnghttp3-dev libngtcp2-dev
+    libngtcp2-crypto-gnutls-dev libpcre2-dev libsystemd-dev libyaml-dev libzstd-dev nettle-dev pkg-config zlib1g-dev
 )
 # shellcheck disable=SC2034 # used by the scripts that source this file
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)

@@ -85,6 +85,14 @@ def compiled(copyright_text, build):
         yield entry(name, version, *said, **known) | {"downloadLocation": f"git+{url}@{version}"}
 
 
+def archives(copyright_text, control):
+    """Debian's libraries that are linked into the program."""
+    for name, version in re.findall(r"(\S+) \(= ([^)]+)\)", control.get("Built-Using", "")):
+        said = next(stanza for stanza in stanzas(copyright_text) if stanza.get("Files") == f"usr/lib/*/lib{name}*.a")
+        licence = said["License"].partition("\n")[0]
+        yield entry(name, version, licence, said["Copyright"], **place("deb", f"debian/{name}", version, arch="source"))
+
+
 def of_package(package, build):
     """What is in a package of Debian: its name, the time when it was made, the entry for it, and those for its parts."""
     control = next(stanzas(subprocess.check_output(["dpkg-deb", "--field", package], text=True)))
@@ -93,7 +101,7 @@ def of_package(package, build):
         made = files.getmember("./usr/bin/apus").mtime
     holder = next(stanza["Copyright"] for stanza in stanzas(own) if stanza.get("Files") == "*")
     name = f"apus-{control['Version']}-{control['Architecture']}"
-    return name, made, entry("apus", control["Version"], "Apache-2.0", holder), list(compiled(own, build)), []
+    return name, made, entry("apus", control["Version"], "Apache-2.0", holder), [*compiled(own, build), *archives(own, control)], []
 
 
 def image_files(archive, layers):

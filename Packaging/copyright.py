@@ -30,8 +30,8 @@ HEAD = """\
 Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: apus
 Comment: Packaging/copyright.py writes this file. Below .build/checkouts and
- usr/lib/swift_static are the sources and libraries that are linked into the
- program: Swift packages, and the Swift runtime.
+ usr/lib are the sources and libraries that are linked into the program: Swift
+ packages, the Swift runtime, and Debian's libraries for HTTP/3.
 
 Files: *
 Copyright: 2026 The Apus authors
@@ -41,6 +41,9 @@ Files: usr/lib/swift_static/*
 Copyright: Apple Inc. and the Swift project authors
 License: Apache-2.0 with Swift exception
 """
+
+# Debian's libraries whose archives are linked in, and the packages that have them.
+ARCHIVES = {"nghttp3": "libnghttp3-dev", "ngtcp2": "libngtcp2-dev"}
 
 TAIL = """\
 License: Apache-2.0
@@ -135,6 +138,14 @@ def stanzas(package):
         yield f"License: {name}\n{indented(said)}"
 
 
+def archive(name, package):
+    """What there is to say about one of Debian's libraries; its years and its release do not matter."""
+    text = pathlib.Path(f"/usr/include/{name}/{name}.h").read_text()
+    said = re.sub(r"(?m)^Copyright .*\n+", "", notice(text, text.index(NOTICES["MIT"])))
+    names = "\n ".join(re.findall(r"Copyright \(c\) [\d-]+ (.*)", text))
+    return f"Files: usr/lib/*/lib{name}*.a\nCopyright: {names}\nComment: From {package}.\nLicense: MIT\n{indented(said)}\n"
+
+
 def main():
     """Writes or compares."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -146,7 +157,8 @@ def main():
         sys.exit(f"error: {options.checkouts} has no packages: build the program, or run swift package resolve")
     exception = (options.checkouts / "swift-collections/LICENSE.txt").read_text().partition("Exception to the")[2]
     exception = "\n".join(line.strip() for line in exception.splitlines()[1:]).strip("\n")
-    parts = [HEAD] + ["\n".join(stanzas(options.checkouts / name)) + "\n" for name in packages]
+    parts = [HEAD] + [archive(*library) for library in ARCHIVES.items()]
+    parts += ["\n".join(stanzas(options.checkouts / name)) + "\n" for name in packages]
     text = "\n".join(parts + [TAIL.format(exception=indented(exception))])
     if not options.check:
         FILE.write_text(text)

@@ -63,6 +63,24 @@ struct clinux_filter {
 #define CLINUX_SKIP_IF_EQUAL 0x15
 /// BPF_RET | BPF_K: how many bytes of the packet are kept
 #define CLINUX_KEEP 0x06
+/// SO_ATTACH_REUSEPORT_CBPF of socket(7): the program's result is the place of the socket that gets the packet
+#define CLINUX_ATTACH_CHOICE 51
+/// BPF_LD | BPF_H | BPF_ABS
+#define CLINUX_LOAD_HALF 0x28
+/// BPF_LD | BPF_W | BPF_ABS
+#define CLINUX_LOAD_WORD 0x20
+/// BPF_MISC | BPF_TAX: copies what was loaded to the second register
+#define CLINUX_PUT_ASIDE 0x07
+/// BPF_ALU | BPF_XOR | BPF_X
+#define CLINUX_DIFFER 0xac
+/// BPF_ALU | BPF_MOD | BPF_K
+#define CLINUX_REMAINDER 0x94
+/// BPF_JMP | BPF_JSET | BPF_K
+#define CLINUX_SKIP_IF_ANY 0x45
+/// BPF_JMP | BPF_JEQ | BPF_X: compares both registers
+#define CLINUX_SKIP_IF_SAME 0x1d
+/// BPF_RET | BPF_A
+#define CLINUX_RETURN 0x16
 
 /// EPOLLIN
 #define CLINUX_READABLE 0x1u

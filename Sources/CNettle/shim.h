@@ -2,6 +2,7 @@
 #if !__has_include(<nettle/gcm.h>)
 #error "nettle is missing: apt-get install nettle-dev"
 #endif
+#include <nettle/aes.h>
 #include <nettle/curve25519.h>
 #include <nettle/gcm.h>
 #include <nettle/hmac.h>

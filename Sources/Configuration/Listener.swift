@@ -28,6 +28,8 @@ package struct Listener: Sendable, Equatable {
     ///
     /// Default true.
     package var http2 = true
+    /// Whether clients may speak HTTP/3, on the same port of UDP; default false.
+    package var http3 = false
     /// How many requests are let through; nil, the default, for all.
     package var rateLimit: RateLimit?
     /// What one client may have open at a time; nil, the default, for no limit.

@@ -7,6 +7,8 @@ package struct SharedHost: Sendable {
     package var isFound: Bool
     /// Where systemd listens for the instances, by `FileDescriptorName=`.
     package var sockets: [String: [Endpoint]]
+    /// The names under which it holds ports of UDP; nil where that is not known.
+    package var datagramSockets: Set<String>?
     /// Folders that the service does not see, whatever the rights of their files are.
     package var hiddenFolders: [String] = []
     /// Gives what keeps an address from being used; nil when nothing does.

@@ -61,6 +61,8 @@ extension Listener {
         package var handshakes: Handshakes
         /// Whether HTTP/2 is offered: the listener's `http2`.
         package var offersHTTP2 = true
+        /// The listener's `http3`.
+        package var offersHTTP3 = false
         /// Whether the connection may carry any protocol, not only HTTP: ``protocols`` are then agreed on (ALPN), or none.
         package var carriesStreams = false
         /// Protocols that the backends of a listener with `protocol: tcp` speak, the preferred one first; default none.

@@ -14,11 +14,13 @@ package final class TrustAnchors: @unchecked Sendable {
     private let list: gnutls_x509_trust_list_t
 
     /// Nil where each certificate, in DER, leads to a root among them: the TLS library can verify by those itself.
-    package init?(_ certificates: [[UInt8]]) {
+    ///
+    /// `isNeeded`: Whether they are made all the same, for connections that the TLS library does not verify.
+    package init?(_ certificates: [[UInt8]], isNeeded: Bool = false) {
         let known = certificates.compactMap { LibraryCertificate(der: $0) }
         let names = Set(known.map(\.subject))
         var made: gnutls_x509_trust_list_t?
-        guard known.contains(where: { !names.contains($0.issuer) }),
+        guard isNeeded || known.contains(where: { !names.contains($0.issuer) }),
             gnutls_x509_trust_list_init(&made, 0) == GNUTLS_E_SUCCESS, let list = made
         else { return nil }
         self.list = list

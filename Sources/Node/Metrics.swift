@@ -66,6 +66,10 @@ enum Metrics {
             "Requests refused or broken off before a pool was chosen, by reason.",
             by: "reason"
         ) { $0.reasons },
+        .counter("apus_listener_requests_total", "Requests, by their version of HTTP.", by: "version") {
+            Dictionary(($0.versions ?? []).map { ($0.version, $0.requests) }, uniquingKeysWith: +)
+        },
+        .counter("apus_quic_packets_total", "Packets of HTTP/3, by what became of them.", by: "outcome") { $0.packets },
         .counter("apus_listener_answers_total", "Redirects and fixed answers of routes, by status code.", by: "code") {
             $0.answers
         },

@@ -56,7 +56,7 @@ extension Node {
         let section = part.configuration.cluster?.forInstance(part.instance)
         var hooks = ClusterHooks()
         let additions = PoolAdditions { discovery.apply($0) }
-        let dataPlane = proxy.cluster
+        let (dataPlane, quic) = (proxy.cluster, proxy.quic)
         if section == nil {
             hooks.onView = { view in
                 dataPlane.apply(view.decisions)
@@ -65,6 +65,7 @@ extension Node {
         } else {
             hooks.onView = { view in
                 dataPlane.apply(view)
+                quic.apply(view)
                 additions.apply(view.decisions)
                 certificates.apply(view)
             }

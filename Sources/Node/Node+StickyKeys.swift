@@ -8,23 +8,25 @@ import NIOConcurrencyHelpers
 import Proxy
 
 extension Node {
-    /// Where the keys of sticky cookies come from: a pool's `key_file`, else the cluster's, else a file that this node makes
-    /// in its state directory, so that cookies are good after a restart; instances that share the directory share it.
-    static func stickyKeys(logger: Logger) -> StickyKeys {
-        let made = NIOLockedValueBox<KeyRing?>(nil)
-        return { configuration in
+    /// Where the keys of sticky cookies come from: a pool's `key_file`, else the node's.
+    static func stickyKeys(beside shared: @escaping QUICShared.KeySource) -> StickyKeys {
+        { configuration in
             var keys: [String: KeyRing] = [:]
             for pool in configuration.pools {
                 guard let sticky = pool.sticky else { continue }
-                if let path = sticky.keyFile {
-                    keys[pool.name] = try KeyFile.read(at: path)
-                } else if case .keyFile(let path)? = configuration.cluster?.security {
-                    keys[pool.name] = try KeyFile.read(at: path)
-                } else {
-                    keys[pool.name] = try Self.ownKeys(configuration, made: made, logger: logger)
-                }
+                keys[pool.name] = try sticky.keyFile.map { try KeyFile.read(at: $0) } ?? shared(configuration)
             }
             return keys
+        }
+    }
+
+    /// Where the keys come from that clients' cookies and connections depend on: the cluster's file, else one that this node makes
+    /// in its state directory, so that they are good after a restart; instances that share the directory share it.
+    static func sharedKeys(logger: Logger) -> QUICShared.KeySource {
+        let made = NIOLockedValueBox<KeyRing?>(nil)
+        return { configuration in
+            if case .keyFile(let path)? = configuration.cluster?.security { return try KeyFile.read(at: path) }
+            return try Self.ownKeys(configuration, made: made, logger: logger)
         }
     }
 

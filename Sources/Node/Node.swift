@@ -127,14 +127,16 @@ package final class Node: Sendable {
         _ inherited: [InheritedSocket],
         logger: Logger
     ) throws -> ProxyServer {
-        try ProxyServer(
+        let keys = self.sharedKeys(logger: logger)
+        return try ProxyServer(
             configuration: discovery.draft(configuration),
             nodeName: name,
             loops: .threads(configuration.node.threads ?? System.coreCount),
             controlLoop: controlLoop,
             logger: logger,
             inherited: inherited,
-            stickyKeys: self.stickyKeys(logger: logger),
+            stickyKeys: self.stickyKeys(beside: keys),
+            quic: QUICShared(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
             version: BuildInfo.version,
             failedToConnect: { discovery.failedToConnect(pool: $0, backend: $1) },
             seed: UInt64.random(in: .min ... .max)

@@ -39,6 +39,7 @@ extension ProxyServer {
         let former = FormerPools(before)
         let keys = try self.stickyKeys(configuration)
         let secured = try self.readCertificates(for: configuration, former: former)
+        let quicKeys = try self.quic.readKeys(for: configuration)
         let collector = try self.collector(of: configuration)
         let plan = try self.plan(configuration, listeners: before.listeners)
         let supervisors = try await self.supervisors(
@@ -55,6 +56,7 @@ extension ProxyServer {
         let replaced = before.supervisors.filter { !present.contains(ObjectIdentifier($0)) }
         // From here on the configuration cannot be refused any more.
         self.spans.use(collector)
+        self.quic.use(quicKeys)
         let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.controlLoop.submit {
             for supervisor in new {
@@ -89,10 +91,11 @@ extension ProxyServer {
         }
         self.maps.keep(configuration)
         for listener in plan.kept { listener.slots.apply(listener.configured) }
+        await self.changeQUIC(adding: plan.quic)
         let failure = await self.open(plan.fresh)
         for listener in plan.removed {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
-            await listener.acceptor?.close { _ = await self.heartbeat() }
+            await listener.close { _ = await self.heartbeat() }
         }
         if let failure { throw IncompleteReload(reason: failure) }
     }
@@ -134,6 +137,8 @@ extension ProxyServer {
         /// Listeners whose sockets were opened for this configuration.
         var fresh: [BoundListener] = []
         var removed: [OpenListener] = []
+        /// The sockets of listeners that stay open and get HTTP/3, by their new names.
+        var quic: [String: [QUICSockets]] = [:]
     }
 
     private func plan(_ configuration: Configuration, listeners: [OpenListener]) throws -> ListenerPlan {
@@ -150,6 +155,13 @@ extension ProxyServer {
             let leaving = LeavingSockets(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
                 if kept.isEmpty { plan.fresh += try self.bind(listener, beside: leaving) }
+                if let first = kept.first, !first.configured.http3 {
+                    plan.quic[listener.name] = try self.bindQUIC(
+                        for: listener,
+                        at: first.address,
+                        isInherited: first.isInherited
+                    )
+                }
                 let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued, previous: kept.first?.tls) }
                 for var open in kept {
                     let host = Endpoint(open.address).hostField

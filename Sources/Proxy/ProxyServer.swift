@@ -23,6 +23,9 @@ package final class ProxyServer: Sendable {
     let maker: SupervisorMaker
     /// The sockets that systemd passed.
     let inherited: [InheritedSocket]
+    /// Those of them that can serve HTTP/3, by their names.
+    let inheritedQUIC: [String: [QUICSockets]]
+    package let quic: QUICShared
     /// What the cluster's reports and decisions are for; only to be called on the control event loop.
     package let cluster: ClusterSide
     /// The token buckets of all rate limits; they outlive a reload.
@@ -116,6 +119,7 @@ package final class ProxyServer: Sendable {
     ///   - logger: For what operators can act on.
     ///   - inherited: The sockets that systemd passed.
     ///   - stickyKeys: The keys of pools with sticky cookies.
+    ///   - quic: The keys of HTTP/3, and the names that its connections have.
     ///   - version: The program's version.
     ///   - failedToConnect: Called with backends that no connection reaches, at most once a second for each; returns at once.
     ///   - now: The monotonic time by which the health of backends is judged.
@@ -130,6 +134,7 @@ package final class ProxyServer: Sendable {
         logger: Logger,
         inherited: [InheritedSocket] = [],
         stickyKeys: @escaping StickyKeys = { _ in [:] },
+        quic: QUICShared = QUICShared(),
         version: String = "",
         failedToConnect: @escaping ConnectFailures = { _, _ in },
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now },
@@ -137,9 +142,8 @@ package final class ProxyServer: Sendable {
     ) throws {
         self.version = version
         self.stickyKeys = stickyKeys
-        self.inherited = inherited
-        self.controlLoop = controlLoop
-        self.logger = logger
+        (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
+        (self.controlLoop, self.logger) = (controlLoop, logger)
         var random = FastGenerator(seed: seed)
         let counts = LogCounts()
         let accessLog = AccessLog(configuration.log, counts: counts)
@@ -201,6 +205,7 @@ package final class ProxyServer: Sendable {
         do {
             let configuration = self.state.withLockedValue { $0.configuration }
             try self.maps.read(configuration)
+            self.quic.use(try self.quic.readKeys(for: configuration))
             for listener in configuration.listeners {
                 let bound = try self.bind(listener)
                 self.state.withLockedValue { $0.bound += bound }
@@ -242,7 +247,7 @@ package final class ProxyServer: Sendable {
             if !state.isClosing { state.listeners.append(open) }
             return state.isClosing
         }
-        if isClosing { await open.acceptor?.close { _ = await self.heartbeat() } }
+        if isClosing { await open.close { _ = await self.heartbeat() } }
     }
 
     /// The listeners' names and the addresses they are bound to, with the ports that the kernel chose.
@@ -282,21 +287,21 @@ package final class ProxyServer: Sendable {
 
     /// Closes the listeners; connections go on, and each response from now on ends its connection.
     package func stopAccepting() async {
-        let (acceptors, bound) = self.state.withLockedValue { state in
+        let (open, bound) = self.state.withLockedValue { state in
             state.isClosing = true
-            let acceptors = state.listeners.indices.compactMap { index in
-                defer { state.listeners[index].acceptor = nil }
-                return state.listeners[index].acceptor
+            let before = (state.listeners, state.bound)
+            for index in state.listeners.indices {
+                (state.listeners[index].acceptor, state.listeners[index].quic) = (nil, [])
             }
-            defer { state.bound = [] }
-            return (acceptors, state.bound)
+            state.bound = []
+            return before
         }
         for listener in bound { listener.socket.close() }
         // Draining begins before the sockets close, so that answers given meanwhile say that their connection ends.
         for worker in self.workers {
             try? await worker.eventLoop.submit { worker.beginDraining() }.get()
         }
-        for acceptor in acceptors { await acceptor.close { _ = await self.heartbeat() } }
+        for listener in open { await listener.close { _ = await self.heartbeat() } }
     }
 
     /// Waits until no client connection is left, or the deadline.

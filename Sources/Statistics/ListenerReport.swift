@@ -11,6 +11,8 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     /// Its limits on clients, in words.
     package var limit: String?
     package var routes: [RouteReport] = []
+    /// Requests since the start, by the versions of HTTP that any came in; nil before the first.
+    package var versions: [VersionCount]?
 
     // MARK: Only of the node that is asked
 
@@ -28,6 +30,8 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package var handshakes: Int?
     /// TLS handshakes that failed, by reason.
     package var handshakeFailures: [String: Int] = [:]
+    /// Packets of HTTP/3, by what became of them.
+    package var packets: [String: Int] = [:]
     /// Until when authorities' lists of revoked certificates are good, in seconds since 1970, by the authorities' names.
     package var listEnds: [String: Int] = [:]
     /// Connections that are passed on as they come, by backend; empty unless the listener is of protocol tcp.
@@ -38,8 +42,18 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package init() {}
 
     private enum CodingKeys: String, CodingKey {
-        case name, address, kind, traffic, limit, routes
+        case name, address, kind, traffic, limit, routes, versions
         case isSecure = "tls"
+    }
+
+    package struct VersionCount: Sendable, Equatable, Codable {
+        /// Such as `1.1` or `3`.
+        package var version = ""
+        package var requests = 0
+
+        package init() {}
+
+        package init(_ version: String, requests: Int) { (self.version, self.requests) = (version, requests) }
     }
 
     /// A tcp listener's connections to one backend.

@@ -64,6 +64,16 @@ extension ListenerReport: Packable {
         traffic.pack(&packer)
         packer.text(&limit)
         packer.list(&routes)
+        var counts = versions ?? []
+        packer.list(&counts)
+        versions = counts.isEmpty ? nil : counts
+    }
+}
+
+extension ListenerReport.VersionCount: Packable {
+    package mutating func pack(_ packer: inout Packer) {
+        packer.text(&version)
+        packer.number(&requests)
     }
 }
 

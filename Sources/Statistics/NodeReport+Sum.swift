@@ -64,6 +64,11 @@ extension PoolReport {
 extension ListenerReport {
     fileprivate mutating func add(_ other: ListenerReport) {
         traffic += other.traffic
+        if let theirs = other.versions {
+            var sum = versions ?? []
+            merge(&sum, theirs, by: \.version) { $0.requests &+= $1.requests }
+            versions = sum
+        }
         // Routes have no names: those of another configuration are not comparable.
         guard routes.count == other.routes.count, zip(routes, other.routes).allSatisfy({ $0.match == $1.match }) else {
             return

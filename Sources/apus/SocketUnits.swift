@@ -42,6 +42,21 @@ struct SocketUnits {
 
     /// Where stream sockets listen, by the name under which instances know them.
     var sockets: [String: [Endpoint]] {
+        Self.packaged.merging(self.places(of: "ListenStream")) { $1 }
+            .filter { $0.key != "https" || !self.isOff("apus-https.socket") }
+    }
+
+    /// The names of datagram sockets; nil on a host without the package's units.
+    var datagramNames: Set<String>? { self.has("apus@.service") ? Set(self.places(of: "ListenDatagram").keys) : nil }
+
+    /// Only who enables one of the package's optional units has its port.
+    private func isOff(_ unit: String) -> Bool {
+        ["apus-https.socket", "apus-http3.socket"].contains(unit) && self.has(unit)
+            && !self.has("sockets.target.wants/\(unit)")
+    }
+
+    /// The addresses that a key of socket units has, by the sockets' names.
+    private func places(of key: String) -> [String: [Endpoint]] {
         var paths: [String: String] = [:]
         for folder in self.folders {
             for path in HostSurroundings().paths(matching: "\(folder)/*.socket") {
@@ -49,7 +64,7 @@ struct SocketUnits {
             }
         }
         var found: [String: [Endpoint]] = [:]
-        for (unit, path) in paths {
+        for (unit, path) in paths where !self.isOff(unit) {
             // Drop-ins follow the unit, by their names.
             let additions = self.folders.flatMap { HostSurroundings().paths(matching: "\($0)/\(unit).d/*.conf") }
                 .sorted { ($0.split(separator: "/").last ?? "") < ($1.split(separator: "/").last ?? "") }
@@ -57,15 +72,12 @@ struct SocketUnits {
             var endpoints: [Endpoint] = []
             for line in ([path] + additions).flatMap(Self.lines(of:)) {
                 if let value = Self.value(of: "FileDescriptorName", in: line) { name = value.isEmpty ? unit : value }
-                guard let value = Self.value(of: "ListenStream", in: line) else { continue }
+                guard let value = Self.value(of: key, in: line) else { continue }
                 if value.isEmpty { endpoints = [] } else { endpoints += [Self.endpoint(value)].compactMap { $0 } }
             }
-            found[name, default: []] += endpoints
+            if !endpoints.isEmpty { found[name, default: []] += endpoints }
         }
-        var sockets = Self.packaged.merging(found) { $1 }
-        // Only who enables this unit has its port.
-        if self.has("apus-https.socket"), !self.has("sockets.target.wants/apus-https.socket") { sockets["https"] = nil }
-        return sockets
+        return found
     }
 
     private static func lines(of path: String) -> [Substring] {

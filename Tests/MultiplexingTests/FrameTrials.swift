@@ -14,7 +14,10 @@ import Testing
     ]
 
     private static func section(_ maker: inout InputMaker, of client: Bool) -> [UInt8] {
-        if maker.chance(10) { return maker.bytes(below: 60) }
+        maker.chance(10) ? maker.bytes(below: 60) : Fields(self.fields(&maker, of: client)).block
+    }
+
+    static func fields(_ maker: inout InputMaker, of client: Bool) -> [(String, String)] {
         var fields: [(String, String)] =
             client ? FramePeer.request : [(":status", maker.element(["200", "204", "103", "99"]))]
         if client, maker.chance(30) {
@@ -25,7 +28,7 @@ import Testing
             fields.append((maker.element(self.names), maker.element(self.values)))
         }
         if maker.chance(5) { fields.shuffle(using: &maker) }
-        return Fields(fields).block
+        return fields
     }
 
     /// A frame that may make sense.
@@ -52,7 +55,7 @@ import Testing
     }
 
     /// Does one of the things that a stream's user may do.
-    private static func use(_ user: TestStream, _ maker: inout InputMaker) {
+    static func use(_ user: TestStream, _ maker: inout InputMaker) {
         switch maker.below(12) {
         case 0: user.stream?.textWasUsed()
         case 1: user.stream?.leave()
@@ -96,7 +99,7 @@ import Testing
     }
 
     /// The strict parser finds one message in the text, or refuses it: nothing is left that would be another.
-    private static func checkRequest(_ user: TestStream) throws {
+    static func checkRequest(_ user: TestStream) throws {
         let (parser, text) = (HeadParser(), user.text)
         try text.withUnsafeBytes { raw in
             let limits = HeadLimits(headerSize: 32_768, headerFields: 100)

@@ -43,6 +43,24 @@ struct SocketUnitTests {
         #expect(SocketUnits(in: []).highestInstance == 1)
     }
 
+    @Test("the port for HTTP/3 is held only where its unit is enabled")
+    func http3() throws {
+        guard let folder = PrivateDirectory() else {
+            Issue.record("no folder")
+            return
+        }
+        #expect(SocketUnits(in: [folder.path]).datagramNames == nil)
+        try self.write("", to: "\(folder.path)/apus@.service")
+        try self.write(
+            "[Socket]\nListenDatagram=443\nFileDescriptorName=https\n",
+            to: "\(folder.path)/apus-http3.socket"
+        )
+        #expect(SocketUnits(in: [folder.path]).datagramNames == [])
+        try #require(mkdir("\(folder.path)/sockets.target.wants", 0o700) == 0)
+        try self.write("", to: "\(folder.path)/sockets.target.wants/apus-http3.socket")
+        #expect(SocketUnits(in: [folder.path]).datagramNames == ["https"])
+    }
+
     @Test("the port for HTTPS is held only where its unit is enabled")
     func https() throws {
         guard let folder = PrivateDirectory() else {

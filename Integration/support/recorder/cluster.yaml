@@ -24,6 +24,7 @@ listeners:
       auto: [ordered.example]
       client_certificates: {ca: "$folder/tls.pem", crl: "$folder/revoked.pem", mode: optional}
     pool: db
+  quic: {address: "127.0.0.1:0", tls: {certificates: ["$folder/tls.pem"]}, http3: true, pool: web}
   db: {address: "127.0.0.1:0", protocol: tcp, routes: [{match: {sni: check.example}, pool: db}, {pool: db}]}
   dns: {address: "127.0.0.1:0", protocol: udp, sessions: {responses: 1}, pool: dns}
   lost: {address: "127.0.0.1:0", protocol: udp, pool: away}

@@ -103,6 +103,7 @@ class Recorder:
         shape.write(f"{folder}/commands.txt", calls | commands.of_options(self.program))
         traffic.pass_through(node, f"{self.work}/tls.pem")
         until("a datagram to be lost", lambda: "datagrams_lost" in node.ask("GET", "/metrics")[2])
+        until("a packet to be counted", lambda: "quic_packets_total{" in node.ask("GET", "/metrics")[2])
         shape.write(f"{folder}/metrics.txt", shape.of_metrics(node.ask("GET", "/metrics")[2]))
         other.end()
         until("a member to have left", lambda: '"left"' in node.ask("GET", "/v1/members")[2])

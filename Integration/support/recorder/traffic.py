@@ -69,3 +69,4 @@ def pass_through(node, authority):
     send_datagram(node.address("dns"))
     with socket.socket(type=socket.SOCK_DGRAM) as client:
         client.sendto(b"nobody answers", node.address("lost"))
+        client.sendto(b"This is no QUIC.", node.address("quic"))

@@ -40,11 +40,11 @@ package final class CertificateChoice: Sendable {
     }
 
     /// The index of the first certificate for the name that is asked for, whatever its key.
-    package func usualPlace(for hello: ClientHello) -> Int { self.all.place(for: hello.serverName) }
+    package func place(forName name: String?) -> Int { self.all.place(for: name) }
 
     /// The index of the certificate for a client with this ClientHello.
     package func place(for hello: ClientHello) -> Int {
-        let first = self.usualPlace(for: hello)
+        let first = self.place(forName: hello.serverName)
         let known = hello.speaksTLS13 ? hello.keyKinds : hello.keyKinds.intersection(self.kindsOfTLS12)
         guard !self.byKind.isEmpty, !known.contains(self.kinds[first]) else { return first }
         // A client that asks for none of the names gets the first certificate, or another one for the same host whose key it can

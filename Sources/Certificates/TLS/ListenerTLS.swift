@@ -21,6 +21,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let authorities: [NIOSSLCertificate]
         /// The same where the TLS library cannot verify clients by them; else nil.
         let anchors: TrustAnchors?
+        /// The same for clients of HTTP/3, whom it never sees; nil where there are none, or no certificate is asked for.
+        let quicAnchors: TrustAnchors?
         /// Which certificates these have revoked; nil where that is not asked.
         var revocations: RevocationLists?
         package let context: NIOSSLContext
@@ -37,6 +39,14 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         package func refuses(_ name: String?) -> Bool {
             guard let known = self.known else { return false }
             return name.map { known.index(for: $0) == nil } ?? !known.hasAddress
+        }
+
+        /// The chain and the key of the certificate at an index, in DER.
+        package func encodedIdentity(at place: Int) -> (chain: [[UInt8]], key: [UInt8]) {
+            (
+                self.identities[place].chain.compactMap { try? $0.toDERBytes() },
+                (try? self.identities[place].key.derBytes) ?? []
+            )
         }
 
         package func handler(_ context: NIOSSLContext) -> NIOSSLServerHandler {
@@ -101,6 +111,21 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         guard certificate.isValid(at: now) else { return false }
         guard let revocations = self.present.withLockedValue({ $0.revocations }) else { return true }
         return revocations.permit((try? certificate.toDERBytes()) ?? [], now: now)
+    }
+
+    /// The first certificate of a chain in DER that a client of HTTP/3 has shown; nil unless it is good at a time in seconds since 1970.
+    package func verified(_ chain: [[UInt8]], at now: Int) -> NIOSSLCertificate? {
+        guard self.snapshot.quicAnchors?.verify(chain, for: .client) == true,
+            let leaf = chain.first.flatMap({ try? NIOSSLCertificate(bytes: $0, format: .der) })
+        else { return nil }
+        return self.accepts(leaf, at: now) ? leaf : nil
+    }
+
+    /// The subject of a client's certificate, and its value of `X-Forwarded-Client-Cert`.
+    package func describe(client certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
+        let subject = SubjectText.text(der: (try? certificate.toDERBytes()) ?? [])
+        let field = ClientCertificateField.value(of: certificate, own: self.onlyCertificate, subject: subject)
+        return (subject, Array(field.utf8))
     }
 
     /// Why clients are turned away whatever their certificates are: each reason when it arises, and every hour after that.
@@ -215,6 +240,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             supplied: supplied,
             authorities: authorities,
             anchors: TrustAnchors(authorities),
+            quicAnchors: configured.offersHTTP3 && !authorities.isEmpty
+                ? TrustAnchors(authorities, isNeeded: true) : nil,
             revocations: revocations,
             context: try self.context(configured, identities: identities, authorities: authorities),
             known: known.map { ServerNames($0) },
@@ -286,9 +313,9 @@ extension TLSMinimum {
 }
 
 extension TrustAnchors {
-    /// Nil where the TLS library itself can verify by these authorities.
-    convenience init?(_ authorities: [NIOSSLCertificate]) {
-        self.init(authorities.compactMap { try? $0.toDERBytes() })
+    /// Nil where the TLS library itself can verify by these authorities, unless they are needed anyway.
+    convenience init?(_ authorities: [NIOSSLCertificate], isNeeded: Bool = false) {
+        self.init(authorities.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded)
     }
 
     /// Whether the first certificate of a chain is good now.

@@ -95,8 +95,10 @@ struct AddressClaims {
         for (listener, field) in listeners {
             let transport: Transport = listener.sessions == nil ? .tcp : .udp
             self.add(listener.socket, transport, of: field)
+            if listener.http3 { self.add(listener.socket, .udp, of: field) }
             let isFallback = listener.socket != nil
-            self.add(listener.address, [transport], of: field, isFallback: isFallback, isShared: transport == .udp)
+            let transports = listener.http3 ? [.tcp, .udp] : [transport]
+            self.add(listener.address, transports, of: field, isFallback: isFallback, isShared: transport == .udp)
         }
         self.add(health?.socket, .tcp, of: section.field("health"))
         self.add(health?.address, [.tcp], of: section.field("health"), isFallback: health?.socket != nil)

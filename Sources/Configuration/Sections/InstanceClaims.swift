@@ -43,7 +43,13 @@ struct InstanceClaims {
         self.host = host
         self.root = section.field
         for (listener, field) in listeners {
-            self.add(socket: listener.socket, or: listener.address, isUDP: listener.sessions != nil, of: field)
+            self.add(
+                socket: listener.socket,
+                or: listener.address,
+                isUDP: listener.sessions != nil,
+                isBoth: listener.http3,
+                of: field
+            )
         }
         if let health, let field = section.field("health") {
             self.add(socket: health.socket, or: health.address, isUDP: false, of: field)
@@ -116,13 +122,26 @@ struct InstanceClaims {
         if self.host.isFound { field?.warn(message) } else { field?.fail(message) }
     }
 
-    private mutating func add(socket: String?, or address: Endpoint?, isUDP: Bool, of field: Field) {
+    private mutating func add(
+        socket: String?,
+        or address: Endpoint?,
+        isUDP: Bool,
+        isBoth: Bool = false,
+        of field: Field
+    ) {
         // In place of a socket that this host does not have the address is used.
         let held = socket.flatMap { self.host.isFound && self.host.sockets[$0] == nil ? nil : $0 }
         guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
             guard let address, let written = AddressClaims.written("address", of: field) else { return }
             self.claims.append(
-                Claim(key: written.path, endpoint: address, field: written, isShared: isUDP, isUDP: isUDP)
+                Claim(
+                    key: written.path,
+                    endpoint: address,
+                    field: written,
+                    isShared: isUDP,
+                    isUDP: isUDP,
+                    isBoth: isBoth
+                )
             )
             return
         }

@@ -7,7 +7,7 @@ extension Listener {
     /// Reads what is left of an entry of `listeners` that has `protocol: udp`; nil when it has no usable address.
     static func readDatagrams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let none =
-            ["limits", "tls", "http2", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
+            ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
             + Answers.keys + AccessKeys.names
         for key in none {
             section.field(key)?.fail("listeners with protocol: udp have none; remove it")

@@ -9,7 +9,8 @@ extension Listener {
         }
         let keys =
             [
-                "socket", "address", "protocol", "routes", "pool", "limits", "timeouts", "tls", "http2", "upgrades",
+                "socket", "address", "protocol", "routes", "pool", "limits", "timeouts", "tls", "http2", "http3",
+                "upgrades",
                 "sessions", "traces",
             ]
             + clientKeys + limitKeys + Answers.keys + AccessKeys.names
@@ -43,6 +44,7 @@ extension Listener {
         }
         listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.upgrades() }
         listener.readClients(section)
+        listener.readHTTP3(section)
         listener.readLimits(section)
         listener.readTraces(section.field("traces"))
         listener.checkSecrecy(section)
@@ -50,6 +52,29 @@ extension Listener {
         listener.crossOrigin = access.crossOrigin
         listener.access = access
         return socket != nil || endpoint != nil ? listener : nil
+    }
+
+    private mutating func readHTTP3(_ section: Section) {
+        guard let field = section.field("http3"), field.boolean() == true else { return }
+        if section.field("tls") == nil {
+            field.fail("HTTP/3 is always encrypted; add tls to the listener, or remove http3")
+        } else if case .unix? = self.address {
+            field.fail("HTTP/3 needs a port of UDP; give the listener an IP address, or remove http3")
+        } else if !self.acceptProxy.isEmpty {
+            field.fail(
+                "HTTP/3 has no PROXY header, so its clients would pass for the front; remove accept_proxy or http3"
+            )
+        }
+        let host = field.report.host
+        if let name = self.socket ?? host.socket(at: self.address), host.sockets[name] != nil,
+            host.datagramSockets?.contains(name) == false
+        {
+            field.fail(
+                "systemd holds no port of UDP for the socket \(name); run /usr/libexec/apus/hold-port --http3 \(name) PORT"
+            )
+        }
+        self.http3 = true
+        self.tls?.offersHTTP3 = true
     }
 
     /// `isOpen`: Whether it also gets routes from outside of the file, so that it needs none of its own.

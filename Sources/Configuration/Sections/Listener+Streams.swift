@@ -7,7 +7,8 @@ extension Listener {
     /// Reads what is left of an entry of `listeners` that has `protocol: tcp`; nil when it has no usable address.
     static func readStreams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let others = [
-            "limits", "trusted_proxies", "trusted_fields", "via", "http2", "upgrades", "max_requests", "traces",
+            "limits", "trusted_proxies", "trusted_fields", "via", "http2", "http3", "upgrades", "max_requests",
+            "traces",
         ]
         for key in others + Answers.keys + AccessKeys.names {
             section.field(key)?.fail("only listeners with protocol: http have it; remove it")

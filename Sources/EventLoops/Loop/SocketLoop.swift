@@ -222,8 +222,15 @@ package final class SocketLoop: @unchecked Sendable {
         self.alarms.add(number, at: deadline, task)
     }
 
+    /// The same at nanoseconds of the monotonic clock, without a future; returns the task's number.
+    package func setAlarm(at time: UInt64, _ task: @escaping () -> Void) -> UInt64 {
+        let number = self.nextAlarmNumber()
+        self.perform(number, at: .uptimeNanoseconds(time), task)
+        return number
+    }
+
     /// Cancels a scheduled task; to be called on the loop's thread.
-    func removeAlarm(_ number: UInt64) { self.alarms.remove(number) }
+    package func removeAlarm(_ number: UInt64) { self.alarms.remove(number) }
 
     /// Ends the thread after it has run all tasks added so far.
     package func finish() { self.perform { self.isEnding = true } }

@@ -1,5 +1,5 @@
 import Base
-import HTTPWire
+package import HTTPWire
 package import NIOCore
 
 extension IPAddress {
@@ -32,7 +32,7 @@ extension RequestClient {
 
 extension ProxyHeader.Place {
     /// The IP address and port of a socket address; nil for a Unix socket's.
-    init?(_ address: SocketAddress?) {
+    package init?(_ address: SocketAddress?) {
         guard let found = IPAddress(address) else { return nil }
         self.init(found, port: UInt16(clamping: address?.port ?? 0))
     }

@@ -1,6 +1,6 @@
 package import Base
 import Glibc
-import HTTPWire
+package import HTTPWire
 
 /// The address of an IP socket in the kernel's format (`sockaddr_in`, `sockaddr_in6`), for comparing it and passing it back.
 package struct SocketName: Hashable, BitwiseCopyable {
@@ -21,8 +21,12 @@ package struct SocketName: Hashable, BitwiseCopyable {
 
     /// Creates it from the kernel's bytes.
     package init(_ bytes: UnsafeRawPointer, count: Int) {
-        withUnsafeMutableBytes(of: &self) { own in
-            own.copyMemory(from: UnsafeRawBufferPointer(start: bytes, count: min(count, Self.size)))
+        self.init(UnsafeRawBufferPointer(start: bytes, count: count))
+    }
+
+    package init(_ bytes: UnsafeRawBufferPointer) {
+        withUnsafeMutableBytes(of: &self) {
+            $0.copyMemory(from: UnsafeRawBufferPointer(rebasing: bytes.prefix(Self.size)))
         }
     }
 
@@ -56,14 +60,21 @@ package struct SocketName: Hashable, BitwiseCopyable {
     /// Writes it in the kernel's format; returns its length.
     package func write(to place: UnsafeMutableRawPointer) -> UInt32 {
         place.storeBytes(of: self, as: SocketName.self)
-        return self.isIPv6 ? 28 : 16
+        return UInt32(self.length)
     }
+
+    /// Calls a closure with it in the kernel's format.
+    package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        withUnsafeBytes(of: self) { body(UnsafeRawBufferPointer(rebasing: $0[..<self.length])) }
+    }
+
+    private var length: Int { self.isIPv6 ? 28 : 16 }
 
     /// The address without the port.
     package var address: IPAddress? { self.withAddress { IPAddress(bytes: $0) } }
 
     /// The IP address and port; nil for a Unix socket's.
-    var place: ProxyHeader.Place? {
+    package var place: ProxyHeader.Place? {
         let family = withUnsafeBytes(of: self) { $0.load(as: sa_family_t.self) }
         guard family == sa_family_t(AF_INET) || family == sa_family_t(AF_INET6), let address = self.address else {
             return nil

@@ -23,10 +23,8 @@ package struct HTTP2Configuration: Sendable {
     /// What clients may do; with `takesTunnels` they are told that they may ask for other protocols (RFC 8441).
     package init(serving limits: HeadLimits, streams: Int, takesTunnels: Bool) {
         self.isServer = true
-        // HTTP/2 counts 32 bytes for each field besides its text (RFC 9113 section 6.5.2).
-        let sectionSize = limits.headerSize + 32 * limits.headerFields
         self.settings =
-            [(.concurrentStreams, streams), (.headerListSize, sectionSize)]
+            [(.concurrentStreams, streams), (.headerListSize, limits.sectionSize)]
             + (takesTunnels ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
         self.streams = streams

@@ -47,3 +47,11 @@ class FieldSection {
         }
     }
 }
+
+extension HeadLimits {
+    /// Bytes that HTTP/2 and HTTP/3 count for each field besides its text (RFC 9113 section 6.5.2).
+    static let fieldOverhead = 32
+
+    /// The size of the largest section, counted so.
+    var sectionSize: Int { self.headerSize + Self.fieldOverhead * self.headerFields }
+}

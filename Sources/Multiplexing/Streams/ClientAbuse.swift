@@ -12,6 +12,10 @@ package enum ClientAbuse: Equatable, Sendable {
     case windows
     /// It read nothing of what it had asked for.
     case unread
+    /// Its header section stood for far more fields than are allowed.
+    case fields
+    /// It retired connection ID after connection ID.
+    case identifiers
 
     /// In words, for the log.
     package var text: String {
@@ -21,6 +25,8 @@ package enum ClientAbuse: Equatable, Sendable {
         case .continuations: "a header section came in too many frames"
         case .windows: "it allowed only a few bytes at a time"
         case .unread: "it did not read its answers"
+        case .fields: "a header section was several times as long as is allowed"
+        case .identifiers: "it used up too many connection IDs"
         }
     }
 

@@ -76,6 +76,14 @@ function routeRow() {
 const byRate = (one, other) => other.traffic.requests_per_second - one.traffic.requests_per_second;
 const byPlace = (one, other) => one.place - other.place;
 
+// Which part of all requests since the start came in which version of HTTP, such as " · HTTP/2 25 %, HTTP/3 75 %".
+function versionShares(versions) {
+  const all = versions.reduce((sum, { requests }) => sum + requests, 0);
+  const shares = versions.toSorted((one, other) => one.version - other.version)
+    .map(({ version, requests }) => `HTTP/${version} ${Math.round(100 * requests / all)} %`);
+  return all ? ` · ${shares.join(", ")}` : "";
+}
+
 function listenerRows() {
   const [name, place, limit, connections] = [make("span"), make("span.quiet.place"), make("span.quiet.limit"), make("td.number.connections")];
   const head = make("tr.pool", {}, make("th.name", { scope: "rowgroup" }, name, " ", place, limit), connections);
@@ -84,7 +92,7 @@ function listenerRows() {
   const body = make("tbody", {}, head);
   body.update = (listener) => {
     setText(name, listener.name);
-    setText(place, `${listener.address} · ${listener.kind}${listener.tls ? " with TLS" : ""}`);
+    setText(place, `${listener.address} · ${listener.kind}${listener.tls ? " with TLS" : ""}${versionShares(listener.versions ?? [])}`);
     const refused = listener.traffic.failures_per_second;
     setText(limit, [listener.limit ? `at most ${listener.limit}` : "", refused ? `${number(refused)}/s refused` : ""].filter(Boolean).join("; "));
     setText(connections, count(listener.traffic.in_flight, "connection", "connections"));

@@ -11,6 +11,9 @@ final class LoopDatagrams {
     let loop: SocketLoop
     let batch: DatagramBatch
     private var listeners: [DatagramListener] = []
+    /// Its slots of ports of HTTP/3, and what sends their packets.
+    private var endpoints: [QUICEndpoint] = []
+    private(set) lazy var packets = PacketSender(on: self.loop)
 
     /// Starts the event loop; throws `SystemFailure` when descriptors ran out.
     init() throws {
@@ -47,7 +50,17 @@ final class LoopDatagrams {
         self.listeners.removeAll { $0 === listener }
     }
 
-    var sessionCount: Int { self.listeners.reduce(0) { $0 + $1.sessionCount } }
+    func add(_ endpoint: QUICEndpoint) { self.endpoints.append(endpoint) }
+
+    func remove(_ endpoint: QUICEndpoint) {
+        self.loop.keepForThisTurn(endpoint)
+        self.endpoints.removeAll { $0 === endpoint }
+    }
+
+    /// Sessions of UDP, and handshakes of QUIC that are under way.
+    var sessionCount: Int {
+        self.listeners.reduce(0) { $0 + $1.sessionCount } + self.endpoints.reduce(0) { $0 + $1.handshakes.count }
+    }
 
     /// A backend's host name has other addresses.
     func backendMoved(_ backend: BackendShared, now: UInt64) {
@@ -56,5 +69,6 @@ final class LoopDatagrams {
 
     func stop(now: UInt64) {
         for listener in self.listeners { listener.close(now: now) }
+        for endpoint in self.endpoints { endpoint.close() }
     }
 }

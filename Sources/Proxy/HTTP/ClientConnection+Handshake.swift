@@ -82,13 +82,11 @@ extension ClientTLS {
     ///
     /// - Returns: False for a client certificate that has expired or was revoked.
     fileprivate func establish(at listener: LoopListener) -> Bool {
-        if listener.settings.asksForCertificates, let certificate = self.handler.peerCertificate {
-            guard listener.settings.tls?.accepts(certificate, at: Int(time(nil))) != false else { return false }
-            let own = listener.settings.tls?.onlyCertificate
-            self.subject = SubjectText.text(der: (try? certificate.toDERBytes()) ?? [])
-            self.certificate = Array(
-                ClientCertificateField.value(of: certificate, own: own, subject: self.subject).utf8
-            )
+        if listener.settings.asksForCertificates, let certificate = self.handler.peerCertificate,
+            let tls = listener.settings.tls
+        {
+            guard tls.accepts(certificate, at: Int(time(nil))) else { return false }
+            (self.subject, self.certificate) = tls.describe(client: certificate)
         }
         self.isEstablished = true
         self.version =

@@ -42,6 +42,7 @@ extension Exchange {
         self.tried = TriedBackends()
         self.isFreshRequired = false
         self.coding = nil
+        self.alternativePort = 0
     }
 
     /// A hash of the exchange's client and path, by which passive health tells failures of one request from those of several.

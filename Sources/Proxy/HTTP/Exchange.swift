@@ -28,6 +28,8 @@ final class Exchange {
     // The request.
     var method = HTTPWire.Method.other
     private(set) var isHTTP10 = false
+    /// The port of HTTP/3 that its answer tells of; 0 for none.
+    var alternativePort: UInt16 = 0
     /// The rewritten head, kept until the answer begins so that it can be sent again.
     var requestHead: ByteBuffer?
     var requestBody = BodyReader(RequestFraming.none)
@@ -91,6 +93,7 @@ final class Exchange {
         self.count(now: now)
         let (connection, listener) = (self.connection, self.connection.listener)
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
+        self.noteVersion(raw)
         if let traces = listener.settings.traces { self.span = Spans.begin(for: self, raw, by: traces) }
         let destination = self.admit(raw, now: now)
         if let log = self.worker.accessLog, listener.isLogged {

@@ -28,4 +28,11 @@ enum HTTPVersion: Int, CaseIterable {
 
 extension Exchange {
     var version: HTTPVersion { self.connection.stream?.peer.version ?? (self.isHTTP10 ? .http10 : .http11) }
+
+    /// Counts the request that was just parsed by its version, and notes whether its answer tells of HTTP/3.
+    func noteVersion(_ raw: UnsafeRawBufferPointer) {
+        let listener = self.connection.listener
+        listener.metrics.versions[self.version.rawValue] &+= 1
+        if listener.settings.http3 != nil { self.alternativePort = AlternativeService.port(for: self, raw) }
+    }
 }

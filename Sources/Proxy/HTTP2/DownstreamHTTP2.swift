@@ -133,7 +133,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
 
     /// Notes for the log why the client loses its connection.
     func note(_ abuse: ClientAbuse) {
-        self.worker.abuses.add(abuse, by: self.peer.clientAddress, at: self.listener.name)
+        self.worker.abuses.add(abuse, by: self.peer)
     }
 
     override func outputEnded() { if !self.isFault { self.arm(Self.endingTime) } }

@@ -1,7 +1,7 @@
 import Logging
 import Multiplexing
 
-/// Clients of one event loop whose connections were ended for misuse of HTTP/2, until they are logged.
+/// Clients of one event loop whose connections were ended for misuse of HTTP/2 or HTTP/3, until they are logged.
 struct AbuseNotes {
     /// The most reasons that are noted at a time: each gets a log line every second.
     private static let most = 16
@@ -9,6 +9,7 @@ struct AbuseNotes {
     /// What happened for one reason at one listener.
     struct Note: Sendable {
         let listener: String
+        let version: HTTPVersion
         let reason: String
         /// The first client's address.
         let client: String
@@ -19,12 +20,14 @@ struct AbuseNotes {
     private var notes: [Note] = []
 
     /// A client has lost its connection.
-    mutating func add(_ abuse: ClientAbuse, by client: String, at listener: String) {
-        let reason = abuse.text
-        if let index = self.notes.firstIndex(where: { $0.reason == reason && $0.listener == listener }) {
+    mutating func add(_ abuse: ClientAbuse, by peer: StreamPeer) {
+        let (reason, listener, version) = (abuse.text, peer.listener.name, peer.version)
+        if let index = self.notes.firstIndex(where: {
+            $0.reason == reason && $0.listener == listener && $0.version == version
+        }) {
             self.notes[index].count += 1
         } else if self.notes.count < Self.most {
-            self.notes.append(Note(listener: listener, reason: reason, client: client))
+            self.notes.append(Note(listener: listener, version: version, reason: reason, client: peer.clientAddress))
         }
     }
 
@@ -40,7 +43,7 @@ extension ProxyServer {
     func tell(_ notes: [AbuseNotes.Note]) {
         for note in notes {
             self.logger.warning(
-                "a client lost its HTTP/2 connection",
+                "a client lost its \(note.version.name) connection",
                 metadata: [
                     "listener": "\(note.listener)", "client": "\(note.client)", "reason": "\(note.reason)",
                     "clients": "\(note.count)",

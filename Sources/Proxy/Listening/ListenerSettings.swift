@@ -45,6 +45,8 @@ struct ListenerSettings: Sendable {
     /// Whether clients may speak HTTP/2, and what they may do then.
     let speaksHTTP2: Bool
     let http2: HTTP2Configuration
+    /// Nil where clients may not speak HTTP/3.
+    let http3: HTTP3Configuration?
     /// Bounds on handshakes: how many of this listener's at a time, of which each event loop has an equal share, and
     /// nanoseconds for one.
     let handshakes: (limit: Int, timeout: UInt64)
@@ -193,12 +195,28 @@ struct ListenerSettings: Sendable {
             takesTunnels: takesTunnels
         )
         let handshakes = listener.tls?.handshakes ?? .defaults
+        self.http3 = HTTP3Configuration(listener, limits: self.headLimits)
         self.handshakes = (handshakes.limit, handshakes.timeout.nanoseconds)
         self.asksForCertificates = listener.tls?.clientCertificates != nil
         self.strictTransport = listener.tls?.hsts.map { Array($0.fieldValue.utf8) }
         self.sessions = SessionSettings(listener)
         let parameters = listener.routes.compactMap { $0.authentication?.tokenParameter }
         self.tokenParameters = parameters.isEmpty ? nil : Set(parameters.map { Array($0.utf8) })
+    }
+}
+
+extension HTTP3Configuration {
+    /// Nil for a listener without HTTP/3.
+    fileprivate init?(_ listener: Listener, limits: HeadLimits) {
+        guard listener.http3, let tls = listener.tls else { return nil }
+        // The node ends an idle connection in order, before QUIC would forget it without a word.
+        let idle = max(listener.timeouts.idle, listener.timeouts.head) + .seconds(5)
+        self.init(
+            serving: limits,
+            streams: listener.limits.concurrentStreams,
+            timeouts: (tls.handshakes.timeout.nanoseconds, idle.nanoseconds),
+            asksForCertificate: tls.clientCertificates != nil
+        )
     }
 }
 

@@ -22,6 +22,16 @@ struct OpenListener: Sendable {
     var slots: ListenerSlots
     /// Accepts its connections; nil once it was told to stop.
     var acceptor: (any ConnectionAcceptor)?
+    /// The listener on all event loops.
+    var entrances: [Entrance] = []
+    /// Receive the packets of HTTP/3; only the first socket of a listener has any.
+    var quic: [QUICAcceptor] = []
+
+    /// Takes no more connections; `settle`: Goes through all event loops once.
+    func close(settle: () async -> Void) async {
+        for acceptor in self.quic { await acceptor.close() }
+        await self.acceptor?.close(settle: settle)
+    }
 }
 
 /// A listener whose socket is open and from which nobody accepts yet.
@@ -29,6 +39,8 @@ struct BoundListener: Sendable {
     var listener: Listener
     var socket: ListeningSocket
     var settings: ListenerSettings
+    /// The ports of HTTP/3; those that the node has opened close when nothing refers to them.
+    var quic: [QUICSockets] = []
 }
 
 extension ProxyServer {
@@ -56,8 +68,11 @@ extension ProxyServer {
                         errno: ENOENT
                     )
                 }
-                let socket = isUDP ? try DatagramSocket.reserve(address) : try leaving.open(address)
+                let (socket, quic) = try self.openSockets(of: listener, at: address, beside: leaving)
                 bound.append(try self.settle(listener, tls: tls, slots: slots, on: socket))
+                bound[0].quic = quic
+            } else {
+                bound[0].quic = try self.bindQUIC(for: listener, at: bound[0].socket.localAddress, isInherited: true)
             }
         } catch {
             for one in bound { one.socket.close() }
@@ -66,6 +81,25 @@ extension ProxyServer {
             throw failure
         }
         return bound
+    }
+
+    /// Opens a listener's own socket, and those of HTTP/3 on the same port.
+    ///
+    /// `attempts`: A port that the kernel has chosen for TCP may be taken for UDP; so often another is tried.
+    private func openSockets(
+        of listener: Listener,
+        at address: Endpoint,
+        beside leaving: LeavingSockets,
+        attempts: Int = 8
+    ) throws -> (ListeningSocket, [QUICSockets]) {
+        let socket = listener.sessions != nil ? try DatagramSocket.reserve(address) : try leaving.open(address)
+        do {
+            return (socket, try self.bindQUIC(for: listener, at: socket.localAddress, isInherited: false))
+        } catch {
+            socket.close()
+            guard case .ip(_, port: 0) = address, attempts > 0 else { throw error }
+            return try self.openSockets(of: listener, at: address, beside: leaving, attempts: attempts - 1)
+        }
     }
 
     private func settle(
@@ -94,7 +128,8 @@ extension ProxyServer {
     func open(_ bound: BoundListener) async throws -> OpenListener {
         let text = Endpoint(bound.socket.localAddress).text
         do {
-            let acceptor = try await self.acceptor(of: bound)
+            let entrances = try await self.entrances(of: bound)
+            let acceptor = try await self.acceptor(of: bound, entrances: entrances)
             let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
             self.logger.notice("listening", metadata: metadata)
             if bound.socket.isAhead {
@@ -107,7 +142,9 @@ extension ProxyServer {
                 address: bound.socket.localAddress,
                 tls: bound.settings.tls,
                 slots: bound.settings.slots,
-                acceptor: acceptor
+                acceptor: acceptor,
+                entrances: entrances,
+                quic: await self.startQUIC(bound.quic, of: bound.listener.name, entrances: entrances)
             )
         } catch {
             bound.socket.close()
@@ -126,9 +163,8 @@ extension ProxyServer {
         return entrances
     }
 
-    private func acceptor(of bound: BoundListener) async throws -> any ConnectionAcceptor {
+    private func acceptor(of bound: BoundListener, entrances: [Entrance]) async throws -> any ConnectionAcceptor {
         let alarm = AcceptAlarm(listener: bound.listener.name, logger: self.logger)
-        let entrances = try await self.entrances(of: bound)
         if let sessions = bound.settings.sessions {
             return try await DatagramAcceptor.start(bound, settings: sessions, entrances: entrances, alarm: alarm)
         }

@@ -34,9 +34,11 @@ final class Worker: @unchecked Sendable {
     var spans = LoopSpans()
     /// What the loop has to do with UDP; nil where there are no sockets, as in tests.
     let datagrams: LoopDatagrams?
-    var sockets: SocketLoop {
+    var sockets: SocketLoop { self.realDatagrams.loop }
+    var packets: PacketSender { self.realDatagrams.packets }
+    private var realDatagrams: LoopDatagrams {
         guard let datagrams = self.datagrams else { preconditionFailure("this worker has no sockets") }
-        return datagrams.loop
+        return datagrams
     }
     /// Whether connections are to end: set when the node stops accepting.
     private(set) var isDraining = false
@@ -51,7 +53,7 @@ final class Worker: @unchecked Sendable {
     private(set) var connectionCount = 0
     /// The limit on the node's client connections, and those that were turned away.
     var clients = ClientRoom()
-    /// Clients of HTTP/2 whose connections were ended for misuse.
+    /// Clients of HTTP/2 and HTTP/3 whose connections were ended for misuse.
     var abuses = AbuseNotes()
     /// Clients that limits of tcp and udp listeners turned away.
     var refused = RefusedClients()

@@ -19,6 +19,11 @@ struct ListenerMetrics: Sendable {
     /// TLS handshakes that failed, by ``HandshakeFailure``.
     var handshakeFailures: [UInt64] = Array(repeating: 0, count: HandshakeFailure.allCases.count)
 
+    /// Requests by ``HTTPVersion``.
+    var versions = SIMD4<UInt64>()
+    /// Packets of HTTP/3, by ``QUICOutcome``.
+    private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICOutcome.allCases.count)
+
     /// What a listener of protocol udp has besides.
     var datagrams = DatagramMetrics()
 
@@ -32,6 +37,10 @@ struct ListenerMetrics: Sendable {
     mutating func countRoute(_ index: Int) {
         while self.routes.count <= index { self.routes.append(0) }
         self.routes[index] &+= 1
+    }
+
+    mutating func countPackets(_ count: Int, _ outcome: QUICOutcome) {
+        self.packets[outcome.rawValue] &+= UInt64(count)
     }
 
     mutating func forgetRoutes() { self.routes = [] }
@@ -49,6 +58,8 @@ struct ListenerMetrics: Sendable {
         while self.routes.count < other.routes.count { self.routes.append(0) }
         for (index, count) in other.routes.enumerated() { self.routes[index] &+= count }
         self.datagrams.merge(other.datagrams)
+        self.versions &+= other.versions
+        for (index, count) in other.packets.enumerated() { self.packets[index] &+= count }
         self.handshakes &+= other.handshakes
         for (index, count) in other.handshakeFailures.enumerated() { self.handshakeFailures[index] &+= count }
     }
@@ -64,6 +75,11 @@ extension ListenerReport {
         self.reasons = metrics.reasons.named(AnswerReason.allCases.map(\.name))
         for (status, count) in metrics.answers { self.answers["\(status)"] = Int(clamping: count) }
         self.handshakeFailures = metrics.handshakeFailures.named(HandshakeFailure.allCases.map(\.name))
+        let versions = HTTPVersion.allCases.filter { metrics.versions[$0.rawValue] > 0 }.map {
+            VersionCount("\($0.number)", requests: Int(clamping: metrics.versions[$0.rawValue]))
+        }
+        self.versions = versions.isEmpty ? nil : versions
+        self.packets = metrics.packets.named(QUICOutcome.allCases.map(\.name))
         let failures = self.acceptFailures + self.reasons.values.reduce(0, +)
         self.traffic = Tally(requests: metrics.accepted, failures: UInt64(failures), inFlight: self.connections)
         self.datagrams = self.kind == "udp" ? metrics.datagrams.report : nil

@@ -69,7 +69,7 @@ extension ListenerTLS {
         let place = choice.place(for: hello)
         // A client that names no host could not have asked for another certificate.
         if hello.serverName != nil { tls.shown = ShownCertificate(choice, place: place) }
-        if let other = snapshot.others[place], place != choice.usualPlace(for: hello) {
+        if let other = snapshot.others[place], place != choice.place(forName: hello.serverName) {
             do { try tls.change(to: snapshot.handler(other), in: context.channel) } catch { return false }
         }
         return true

@@ -43,11 +43,13 @@ struct CheckCommand: AsyncParsableCommand {
         let ports = ListeningPorts(file: file.path, isStrict: file.isPackaged && !allowExpired)
         guard instance != nil || file.isPackaged else { return SharedHost { ports.obstacle(at: $0, for: $1) } }
         let units = SocketUnits()
-        return SharedHost(
+        var host = SharedHost(
             instances: instance ?? units.highestInstance,
             isFound: instance == nil,
             sockets: units.sockets
         ) { ports.obstacle(at: $0, for: $1) }
+        host.datagramSockets = units.datagramNames
+        return host
     }
 
     /// The arguments as written, or as this command has them where they ask for a check like nginx (`-t`, `-t -c FILE`) or

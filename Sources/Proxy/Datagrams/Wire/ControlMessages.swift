@@ -13,6 +13,8 @@ struct ControlMessages {
     private(set) var local = LocalAddress()
     /// Bytes of each datagram but the last, where the kernel has joined several (UDP GRO); 0 for one datagram.
     private(set) var segmentSize = 0
+    /// The ECN field of the IP header (RFC 3168), where the socket reports it.
+    private(set) var congestion: UInt8 = 0
 
     /// Reads what the kernel wrote.
     init(_ bytes: UnsafeRawPointer, count: Int) {
@@ -36,6 +38,10 @@ struct ControlMessages {
             self.local = LocalAddress(data, count: 16)
         case (CInt(IPPROTO_UDP), CLINUX_UDP_GRO) where count >= 4:
             self.segmentSize = Int(data.loadUnaligned(as: CInt.self))
+        case (CInt(IPPROTO_IP), IP_TOS) where count >= 1:
+            self.congestion = data.load(as: UInt8.self) & 3
+        case (CInt(IPPROTO_IPV6), IPV6_TCLASS) where count >= 4:
+            self.congestion = UInt8(data.loadUnaligned(as: CInt.self) & 3)
         default:
             break
         }
@@ -55,6 +61,13 @@ struct ControlMessages {
         data.initializeMemory(as: UInt8.self, repeating: 0, count: size)
         if isIPv6 { local.write(to: data, count: 16) } else { local.write(to: data + 4, count: 4) }
         return Self.space(Self.headerSize + size)
+    }
+
+    /// Writes the ECN field for a datagram to a client of IPv4 or IPv6; returns the bytes used.
+    static func write(congestion: UInt8, toIPv4: Bool, to place: UnsafeMutableRawPointer) -> Int {
+        let (level, type) = toIPv4 ? (CInt(IPPROTO_IP), IP_TOS) : (CInt(IPPROTO_IPV6), IPV6_TCLASS)
+        Self.begin(level: level, type: type, size: 4, at: place).storeBytes(of: CInt(congestion), as: CInt.self)
+        return Self.space(Self.headerSize + 4)
     }
 
     /// Writes that the bytes are several datagrams of this size; returns the bytes used.

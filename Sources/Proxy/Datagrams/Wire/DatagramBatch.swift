@@ -1,3 +1,4 @@
+import Base
 import CLinux
 import EventLoops
 import Glibc
@@ -85,11 +86,21 @@ final class DatagramBatch {
         return self.receive(from: socket, atMost: Self.slotCount)
     }
 
-    /// Receives at most `limit` answers of a backend; ``answer(_:_:to:)`` must follow for each slot.
+    /// Receives at most `limit` answers of a backend; ``answer(_:_:to:congestion:)`` must follow for each slot.
     func receiveAnswers(from socket: CInt, atMost limit: Int, for outlet: DatagramOutlet) -> Received {
+        self.makeRoom(for: outlet)
+        return self.receive(from: socket, atMost: limit)
+    }
+
+    /// A slot for an answer that the node writes itself, and its memory; ``answer(_:_:to:congestion:)`` must follow.
+    func freeSlot(for outlet: DatagramOutlet) -> (slot: Int, memory: UnsafeMutableRawPointer) {
+        self.makeRoom(for: outlet)
+        return (self.waiting, self.bytes + self.waiting * Self.slotSize)
+    }
+
+    private func makeRoom(for outlet: DatagramOutlet) {
         if self.waiting == Self.slotCount || self.outlet?.socket != outlet.socket { self.flush() }
         self.outlet = outlet
-        return self.receive(from: socket, atMost: limit)
     }
 
     private func receive(from socket: CInt, atMost limit: Int) -> Received {
@@ -150,13 +161,23 @@ final class DatagramBatch {
     }
 
     /// Queues the answer in a slot for a client; it is sent with all others of this iteration of the event loop.
-    func answer(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath) {
+    ///
+    /// `congestion`: The ECN field for its IP header.
+    func answer(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath, congestion: UInt8 = 0) {
         var control = 0
         if path.local != LocalAddress() {
             control = ControlMessages.write(
                 local: path.local,
                 isIPv6: self.outlet?.isIPv6 ?? false,
                 to: self.controls + slot * ControlMessages.size
+            )
+        }
+        if congestion != 0 {
+            let place = self.controls + slot * ControlMessages.size + control
+            control += ControlMessages.write(
+                congestion: congestion,
+                toIPv4: path.client.address?.isIPv4 == true,
+                to: place
             )
         }
         self.headers[slot].message.name_length = path.client.write(to: self.names + slot * SocketName.size)

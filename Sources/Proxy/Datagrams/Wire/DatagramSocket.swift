@@ -62,6 +62,33 @@ enum DatagramSocket {
         return socket
     }
 
+    /// Throws ``ListeningSocket/Failure`` when any socket has an address, even one that would share it.
+    static func checkFree(_ address: SocketAddress) throws { close(try self.bind(address, isShared: false).socket) }
+
+    /// Sets a socket up for QUIC, which needs large queues and the ECN field, and finds out itself how long packets may be.
+    static func prepareForQUIC(_ socket: CInt, at address: SocketAddress) {
+        let (isIPv6, version4, version6) = (address.protocol == .inet6, CInt(IPPROTO_IP), CInt(IPPROTO_IPV6))
+        if address.isUnspecified { self.tellLocalAddress(socket, isIPv6: isIPv6) }
+        self.joinDatagrams(socket)
+        for option in [SO_RCVBUF, SO_SNDBUF] { self.set(option, to: self.queueSize, on: socket) }
+        // A socket of IPv6 has clients of IPv4, too.
+        self.set(IP_RECVTOS, to: 1, level: version4, on: socket)
+        self.set(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
+        guard isIPv6 else { return }
+        self.set(IPV6_RECVTCLASS, to: 1, level: version6, on: socket)
+        self.set(IPV6_MTU_DISCOVER, to: IPV6_PMTUDISC_PROBE, level: version6, on: socket)
+    }
+
+    /// A socket that only sends to hosts like this one, from an address where that can reach them; nil when descriptors ran out.
+    static func sender(to host: SocketAddress, from source: SocketAddress) -> CInt? {
+        let socket = self.make(host)
+        guard socket >= 0 else { return nil }
+        if source.protocol == host.protocol { _ = source.withSockAddr { Glibc.bind(socket, $0, socklen_t($1)) } }
+        self.set(SO_RCVBUF, to: 0, on: socket)
+        self.set(SO_SNDBUF, to: self.queueSize, on: socket)
+        return socket
+    }
+
     private static func bind(_ address: SocketAddress, isShared: Bool) throws -> (socket: CInt, isAhead: Bool) {
         let text = Endpoint(address).text
         let socket = self.make(address)

@@ -25,6 +25,7 @@ enum AnswerWriter {
         let start = output.writerIndex
         self.writeHead(exchange, raw, framing, connection, to: &output)
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
+        if exchange.alternativePort != 0 { AlternativeService.add(port: exchange.alternativePort, to: &output) }
         exchange.session?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
         if let rules { Compressing.begin(exchange, rules, &output, from: start) }
     }

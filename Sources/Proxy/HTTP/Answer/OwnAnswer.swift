@@ -71,6 +71,7 @@ struct OwnAnswer {
 
     /// An answer with the changes of its route and the rules for answers.
     private init(_ status: Int, _ answer: ByteBuffer, for exchange: Exchange, connection: DownstreamConnection) {
+        let answer = AlternativeService.adding(port: exchange.alternativePort, to: answer)
         let (changes, rules) = (AnswerWriter.changes(for: exchange), exchange.answerRules)
         guard changes != nil || rules?.changes != nil else {
             self.status = status

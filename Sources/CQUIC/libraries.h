@@ -1,0 +1,82 @@
+#pragma once
+#if !__has_include(<ngtcp2/ngtcp2_crypto_gnutls.h>) || !__has_include(<nghttp3/nghttp3.h>)
+#error "ngtcp2 or nghttp3 is missing: apt-get install libngtcp2-dev libngtcp2-crypto-gnutls-dev libnghttp3-dev"
+#endif
+
+#include <gnutls/abstract.h>
+#include <gnutls/crypto.h>
+#include <nghttp3/nghttp3.h>
+#include <ngtcp2/ngtcp2.h>
+#include <ngtcp2/ngtcp2_crypto.h>
+#include <ngtcp2/ngtcp2_crypto_gnutls.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "CQUIC.h"
+
+// Debian 12 has ngtcp2 0.12, which gets the names of 1.0 here.
+#if NGTCP2_VERSION_NUM < 0x010000
+#define IS_NGTCP2_1 0
+typedef ngtcp2_connection_close_error ngtcp2_ccerr;
+typedef ngtcp2_crypto_level ngtcp2_encryption_level;
+#define ngtcp2_ccerr_set_application_error ngtcp2_connection_close_error_set_application_error
+#define ngtcp2_ccerr_set_liberr ngtcp2_connection_close_error_set_transport_error_liberr
+#define ngtcp2_ccerr_set_tls_alert ngtcp2_connection_close_error_set_transport_error_tls_alert
+#define shut_down_reading(quic, stream, code) ngtcp2_conn_shutdown_stream_read(quic, stream, code)
+#define shut_down_writing(quic, stream, code) ngtcp2_conn_shutdown_stream_write(quic, stream, code)
+#else
+#define IS_NGTCP2_1 1
+#define shut_down_reading(quic, stream, code) ngtcp2_conn_shutdown_stream_read(quic, 0, stream, code)
+#define shut_down_writing(quic, stream, code) ngtcp2_conn_shutdown_stream_write(quic, 0, stream, code)
+#endif
+
+/// Streams that go one way and that a client may open in all: HTTP/3 needs three, and clients open others to see that they are ignored.
+#define ONE_WAY_STREAMS 8
+
+/// What has come of the number that such a stream begins with; that of the control stream is 0.
+typedef struct {
+    uint8_t count, size;
+    bool is_other;
+} stream_type;
+
+/// The frame of the control stream that is being received.
+typedef struct {
+    uint8_t bytes[64];
+    size_t count;
+    /// Bytes that are to come of a frame that is too long to be gathered.
+    uint64_t rest;
+    bool is_skipped;
+} control_frame;
+
+struct quic_connection {
+    /// First, so that the pointer that GnuTLS keeps for ngtcp2 is also one to the connection.
+    ngtcp2_crypto_conn_ref reference;
+    ngtcp2_conn *quic;
+    /// NULL after the handshake.
+    gnutls_session_t tls;
+    /// NULL before that.
+    nghttp3_conn *http;
+    const quic_events *events;
+    void *owner;
+    uint64_t streams, section_size;
+    stream_type stream_types[ONE_WAY_STREAMS];
+    control_frame control;
+    ngtcp2_ccerr error;
+    bool has_error;
+};
+
+static inline ngtcp2_cid id_of(quic_bytes bytes) {
+    ngtcp2_cid id;
+    ngtcp2_cid_init(&id, bytes.start, bytes.count);
+    return id;
+}
+
+/// Gives a connection its TLS session.
+bool quic_begin_tls(quic_connection *connection, const quic_settings *settings);
+/// Opens HTTP/3 on a connection whose handshake is done.
+bool quic_begin_http(quic_connection *connection);
+/// Sets those of ngtcp2's callbacks that are about streams.
+void quic_add_stream_callbacks(ngtcp2_callbacks *callbacks);
+/// Gives nghttp3 bytes of a client's stream that is no request; returns its error, which is below 0.
+int quic_read_one_way_stream(quic_connection *connection, int64_t stream, const uint8_t *data, size_t count, bool is_last);

@@ -1,0 +1,31 @@
+import CNettle
+
+/// AES-128 (FIPS 197) on single blocks, for values that fill one and never repeat.
+package struct AES128: Sendable {
+    /// Bytes of a key, and of a block.
+    package static let size = 16
+
+    private var encryption = aes128_ctx()
+    private var decryption = aes128_ctx()
+
+    package init(key: SymmetricKey) {
+        precondition(key.bytes.count == Self.size, "a key of AES-128 has 16 bytes")
+        nettle_aes128_set_encrypt_key(&encryption, key.bytes)
+        nettle_aes128_set_decrypt_key(&decryption, key.bytes)
+    }
+
+    package func encrypt(_ block: [UInt8]) -> [UInt8] { Self.apply(nettle_aes128_encrypt, encryption, to: block) }
+
+    package func decrypt(_ block: [UInt8]) -> [UInt8] { Self.apply(nettle_aes128_decrypt, decryption, to: block) }
+
+    private static func apply(
+        _ cipher: (UnsafePointer<aes128_ctx>?, Int, UnsafeMutablePointer<UInt8>?, UnsafePointer<UInt8>?) -> Void,
+        _ state: aes128_ctx,
+        to block: [UInt8]
+    ) -> [UInt8] {
+        precondition(block.count == size, "a block of AES has 16 bytes")
+        var (state, result) = (state, block)
+        cipher(&state, size, &result, block)
+        return result
+    }
+}

@@ -1,0 +1,70 @@
+import CQUIC
+
+/// The callbacks that all sessions give to the libraries; they find the session or the stream again.
+enum HTTP3Library {
+    /// Never changed once they are made, nor freed.
+    nonisolated(unsafe) static let events: UnsafePointer<quic_events> = {
+        var events = quic_events()
+        addConnectionEvents(to: &events)
+        addStreamEvents(to: &events)
+        let place = UnsafeMutablePointer<quic_events>.allocate(capacity: 1)
+        place.initialize(to: events)
+        return UnsafePointer(place)
+    }()
+
+    private static func addConnectionEvents(to events: inout quic_events) {
+        events.id_wanted = { owner, id, token in
+            guard let id, let token else { return false }
+            return HTTP3Library.session(owner) { $0.issueID(to: id, token: token) }
+        }
+        events.id_retired = { owner, id in HTTP3Library.session(owner) { $0.retire(id.buffer) } }
+        events.identity_wanted = { owner in HTTP3Library.session(owner) { $0.chooseIdentity() } }
+        events.handshake_ended = { owner in HTTP3Library.session(owner) { $0.handshakeEnded() } }
+        events.request_began = { owner, number in
+            HTTP3Library.session(owner) { $0.beginRequest(number) }.map { Unmanaged.passUnretained($0).toOpaque() }
+        }
+        events.unused_stream_reset = { owner in HTTP3Library.session(owner) { $0.unusedStreamWasReset() } }
+    }
+
+    private static func addStreamEvents(to events: inout quic_events) {
+        events.trailers_began = { owner in HTTP3Library.stream(owner) { $0.beginTrailers() } }
+        events.field_came = { owner, name, value, isSecret in
+            HTTP3Library.stream(owner) { $0.fieldArrived(name.buffer, value.buffer, isSecret: isSecret) }
+        }
+        events.section_ended = { owner, endsStream in
+            HTTP3Library.stream(owner) { $0.fieldsEnded(endsStream: endsStream) }
+        }
+        events.data_came = { owner, data in HTTP3Library.stream(owner) { $0.bodyArrived(data.buffer) } }
+        events.request_ended = { owner in HTTP3Library.stream(owner) { $0.requestEnded() } }
+        events.request_broke = { owner, isMalformed in
+            HTTP3Library.stream(owner) { $0.requestBroke(isMalformed: isMalformed) }
+        }
+        events.body_wanted = { owner, piece in
+            guard let piece else { return .goes_on }
+            return HTTP3Library.stream(owner) { $0.bodyWanted(&piece.pointee) }
+        }
+        events.body_acknowledged = { owner, count in HTTP3Library.stream(owner) { $0.acknowledge(Int(count)) } }
+        events.stream_closed = { owner in
+            // A reference is counted here, since the session drops its own.
+            Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().wasClosed()
+        }
+    }
+
+    /// Calls a closure with the session that a callback is about; whoever has called the library holds a reference.
+    @inline(__always)
+    private static func session<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Session) -> Result) -> Result {
+        Unmanaged<HTTP3Session>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+    }
+
+    /// The same for a stream, which its session keeps until the library has closed it.
+    @inline(__always)
+    private static func stream<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Stream) -> Result) -> Result {
+        Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+    }
+}
+
+extension quic_bytes {
+    init(_ buffer: UnsafeRawBufferPointer) { self.init(start: buffer.baseAddress, count: UInt(buffer.count)) }
+
+    var buffer: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: self.start, count: Int(self.count)) }
+}

@@ -1,0 +1,92 @@
+import CQUIC
+package import Cryptography
+
+/// Which sockets a connection belongs to: only members can read this from its IDs.
+package struct QUICHome: Hashable, Sendable {
+    /// A hash of whose sockets they are.
+    package struct Owner: Hashable, Sendable {
+        let bytes: [UInt8]
+
+        /// A host, whose instances share sockets that outlive each of them.
+        package static func host(_ name: String) -> Self { Self(bytes: QUICHome.hash("host \(name)", count: 6)) }
+
+        /// A node that has opened sockets itself.
+        package static func node(_ name: String) -> Self { Self(bytes: QUICHome.hash("node \(name)", count: 6)) }
+    }
+
+    package let owner: Owner
+    package let port: UInt16
+    /// A hash of the address that they are bound to, since one port may have several.
+    private let address: [UInt8]
+
+    package init(_ owner: Owner, address: String, port: UInt16) {
+        self.owner = owner
+        self.port = port
+        self.address = Self.hash(address, count: 2)
+    }
+
+    /// Reads the first ten bytes of an ID's block.
+    fileprivate init(block: [UInt8]) {
+        self.owner = Owner(bytes: Array(block[0..<6]))
+        self.port = UInt16(block[6]) << 8 | UInt16(block[7])
+        self.address = Array(block[8..<10])
+    }
+
+    fileprivate var bytes: [UInt8] {
+        self.owner.bytes + [UInt8(self.port >> 8), UInt8(self.port & 255)] + self.address
+    }
+
+    private static func hash(_ text: String, count: Int) -> [UInt8] {
+        Array(SHA256.hash(Array(text.utf8)).prefix(count))
+    }
+}
+
+/// The keys of QUIC, which all nodes of a cluster derive alike from the cluster's.
+package struct QUICKeys: Sendable {
+    /// Those that come from one secret.
+    package struct Key: Sendable {
+        fileprivate let ids: AES128
+        /// Of the tokens by which clients prove their addresses.
+        let tokens: [UInt8]
+        /// Of the tokens that prove stateless resets.
+        let resets: [UInt8]
+        /// Of TLS's session tickets.
+        let tickets: [UInt8]
+        /// Authenticates packets between hosts.
+        let relay: HMACSHA256
+
+        fileprivate init(_ secret: SymmetricKey) {
+            let root = HMACSHA256(
+                key: HKDFSHA256.key(from: secret, salt: Array("apus quic 1".utf8), info: [], count: 32)
+            )
+            func derive(_ purpose: String) -> [UInt8] { root.code(of: Array(purpose.utf8)) }
+            self.ids = AES128(key: SymmetricKey(data: Array(derive("ids").prefix(AES128.size))))
+            self.tokens = derive("tokens")
+            self.resets = derive("resets")
+            self.tickets = derive("tickets 1") + derive("tickets 2")
+            self.relay = HMACSHA256(key: SymmetricKey(data: derive("relay")))
+        }
+
+        /// A new ID that leads to a slot of a home.
+        package func makeID(_ home: QUICHome, slot: Int) -> ConnectionID {
+            var block = home.bytes
+            let used = block.count
+            block += repeatElement(0, count: AES128.size - used)
+            block.withUnsafeMutableBytes { quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.size - used)) }
+            return ConnectionID(.client, block: self.ids.encrypt(block), slot: slot)
+        }
+
+        /// Where an ID leads, if it was made with this key; otherwise the result is random.
+        package func home(of id: ConnectionID) -> QUICHome { QUICHome(block: self.ids.decrypt(id.block)) }
+    }
+
+    /// The one that all new things are made with.
+    package let current: Key
+    /// That one, and those that other nodes may use while the cluster's key is changed.
+    package let all: [Key]
+
+    package init(_ secret: SymmetricKey, others: [SymmetricKey] = []) {
+        self.current = Key(secret)
+        self.all = [self.current] + others.map { Key($0) }
+    }
+}

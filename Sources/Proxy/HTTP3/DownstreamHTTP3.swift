@@ -1,0 +1,261 @@
+import Base
+import Certificates
+import EventLoops
+import HTTPWire
+import Multiplexing
+
+/// A client's HTTP/3 connection: joins an ``HTTP3Session`` to its endpoint and to the clock, and ends it in order.
+///
+/// Each stream is a ``DownstreamStream`` with a ``ClientConnection`` of its own. Confined to its event loop.
+final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSessionUser {
+    /// Keeps the address of the handshake: a later one is not proven when the first request from there arrives.
+    let peer: StreamPeer
+    let localPlace: ProxyHeader.Place?
+    private let endpoint: QUICEndpoint
+    private let configuration: HTTP3Configuration
+    private lazy var session = HTTP3Session(self.configuration, host: self, workspace: self.worker.frames.workspace)
+    private let security = QUICSecurity()
+    /// The ID that the client made up for its first packets.
+    private let firstID: ConnectionID
+    private var ways: ClientWays
+    private var machine = DownstreamStateMachine()
+    /// Since when it has had no request, in nanoseconds of the monotonic clock.
+    private var idleSince: UInt64 = 0
+    /// The task that wakes the session, and its time.
+    private var alarm: (number: UInt64, time: UInt64)?
+    /// The limit that counts it, once its handshake is done.
+    private var slots: ConnectionSlots?
+    /// Why this end has ended the handshake.
+    private var failure: HandshakeFailure?
+    private var isOver = false
+
+    init(_ configuration: HTTP3Configuration, firstID: ConnectionID, by way: ClientWay, at endpoint: QUICEndpoint) {
+        let (listener, place) = (endpoint.listener, way.path.client.place)
+        let client = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: true)
+        let origin = ClientOrigin(client, introduction: nil, at: listener)
+        self.peer = StreamPeer(
+            .http3,
+            listener: listener,
+            tls: self.security,
+            trustGeneration: listener.trustGeneration,
+            client: origin?.peer ?? client,
+            origin: origin
+        )
+        self.localPlace = way.path.local.place(of: endpoint.sockets.address)
+        self.endpoint = endpoint
+        self.configuration = configuration
+        self.firstID = firstID
+        self.ways = ClientWays(way)
+        super.init(worker: endpoint.worker)
+    }
+
+    private var listener: LoopListener { self.peer.listener }
+
+    // MARK: The handshake
+
+    /// Begins with the client's first packet; false when the connection is over, since the client has to prove its address first.
+    func open(
+        _ opening: QUICOpening,
+        _ packet: QUICPacket,
+        by way: ClientWay,
+        congestion: UInt8,
+        keys: QUICKeys,
+        now: UInt64
+    ) -> Bool {
+        self.session.user = self
+        guard way.path.client.withBytes({ self.session.open(opening, from: $0, keys: keys, now: now) }) else {
+            self.end()
+            return true
+        }
+        self.receive(packet.datagram, by: way, congestion: congestion, now: now)
+        guard self.session.state == .needsRetry else { return true }
+        self.end()
+        return false
+    }
+
+    /// Gives a handshake up.
+    func endHandshake(_ failure: HandshakeFailure) {
+        self.failure = failure
+        self.closeNow()
+    }
+
+    private func establish(now: UInt64) {
+        let slots = self.listener.settings.slots.connections
+        self.slots = slots
+        slots.enter()
+        self.endpoint.handshakeEnded(self)
+        self.worker.add(self)
+        self.listener.metrics.connections += 1
+        self.listener.metrics.accepted &+= 1
+        self.listener.metrics.handshakes &+= 1
+        self.idleSince = now
+        self.arm(self.listener.settings.headTimeout)
+        if let keys = self.endpoint.shared.keys { self.session.sendToken(keys: keys, date: WallClock.nanoseconds) }
+        if self.endpoint.isDraining { self.drain() }
+    }
+
+    // MARK: Packets
+
+    func receive(_ datagram: UnsafeRawBufferPointer, by way: ClientWay, congestion: UInt8, now: UInt64) {
+        self.ways.note(way, present: SocketName(self.session.clientAddress))
+        way.path.client.withBytes { self.session.receive(datagram, from: $0, congestion: congestion, now: now) }
+        if self.slots == nil, self.session.isEstablished, self.session.state == .open { self.establish(now: now) }
+        self.flushLater()
+    }
+
+    override var hasOutput: Bool { self.session.hasOutput }
+
+    override func flushSession() {
+        guard !self.isOver else { return }
+        // What is written now goes out with the rest.
+        self.isFlushDue = true
+        if self.session.state == .open { self.session.settle() }
+        self.isFlushDue = false
+        let hasMore = self.session.produce(into: self, now: self.worker.now)
+        guard self.session.state == .open else { return self.end() }
+        self.session.tellUsers()
+        if hasMore { self.worker.continueSoon(self) } else { self.setAlarm() }
+    }
+
+    override func becameReady(_ events: SocketEvents, now: UInt64) { self.flushLater() }
+
+    /// An alarm that comes too early costs less than moving it for each packet.
+    private func setAlarm() {
+        let time = self.session.nextTime
+        guard !self.isOver, time < self.alarm?.time ?? .max else { return }
+        self.dropAlarm()
+        let number = self.worker.sockets.setAlarm(at: time) {
+            self.alarm = nil
+            self.session.wake(now: self.worker.now)
+            self.flushLater()
+        }
+        self.alarm = (number, time)
+    }
+
+    private func dropAlarm() { if let alarm = self.alarm.take() { self.worker.sockets.removeAlarm(alarm.number) } }
+
+    // MARK: Streams
+
+    func user(for stream: MessageStream) -> any MessageStreamUser { DownstreamStream(stream, connection: self) }
+
+    func streamBegan(_ stream: DownstreamStream) {
+        self.perform(self.machine.streamBegan())
+        if self.machine.streams == 1 { self.session.keepAlive(true) }
+        if self.peer.isOutdated { self.drain() }
+    }
+
+    func streamEnded(_ stream: DownstreamStream) {
+        self.perform(self.machine.streamEnded())
+        if self.machine.streams == 0 { self.session.keepAlive(false) }
+    }
+
+    /// A reset waits behind nothing.
+    func streamWasReset() {}
+
+    // MARK: The end
+
+    func drain() { if self.slots != nil { self.perform(self.machine.drain()) } }
+
+    func closeIfQuiet(for quiet: UInt64, now: UInt64) {
+        guard self.machine.state == .serving, self.machine.streams == 0, now &- self.idleSince >= quiet else { return }
+        self.perform(self.machine.refuse())
+    }
+
+    func closeNow() {
+        self.session.end(.noError)
+        self.flushSession()
+    }
+
+    override func deadlineReached(now: UInt64) { self.perform(self.machine.deadlinePassed()) }
+
+    private func perform(_ action: DownstreamStateMachine.Action) {
+        switch action {
+        case .none: return
+        case .awaitRequest:
+            self.idleSince = self.worker.now
+            return self.arm(self.listener.settings.idleTimeout)
+        case .stopWaiting: return self.worker.timers.clear(self)
+        case .announceEnd:
+            self.session.sayGoodbye(isFinal: false)
+            self.arm(DownstreamStateMachine.announcedTime)
+        case .refuse:
+            self.session.refusesStreams = true
+            self.session.sayGoodbye(isFinal: true)
+        // A stream ends when its answer is acknowledged, so nothing is on its way.
+        case .end, .close: self.session.end(.noError)
+        }
+        self.flushLater()
+    }
+
+    private func arm(_ nanoseconds: UInt64) {
+        // Nothing would remove a closed connection from the timer wheel again.
+        if !self.isOver { self.worker.timers.set(self, now: self.worker.now, after: nanoseconds) }
+    }
+
+    /// Forgets the connection at once: a client that has missed its last packet gets a stateless reset for its next one.
+    private func end() {
+        guard !self.isOver else { return }
+        self.isOver = true
+        self.worker.sockets.keepForThisTurn(self)
+        self.session.connectionEnded()
+        self.dropAlarm()
+        self.worker.timers.remove(self)
+        for id in self.session.ids + [self.firstID] { self.endpoint.retire(id) }
+        if let abuse = self.session.abuse { self.worker.abuses.add(abuse, by: self.peer) }
+        if let slots = self.slots {
+            slots.leave()
+            self.worker.remove(self)
+            self.listener.metrics.connections -= 1
+            self.peer.announced.drop()
+        } else {
+            self.endpoint.handshakeEnded(self)
+            if let failure = self.handshakeFailure {
+                self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1
+            }
+        }
+        self.endpoint.closeIfOver()
+    }
+
+    /// Why the handshake came to nothing; nil where the client is asked to begin it again.
+    private var handshakeFailure: HandshakeFailure? {
+        switch self.session.state {
+        case .needsRetry: nil
+        case .timedOut: .timeout
+        case .closed: self.failure ?? .malformed
+        case .left: .alert
+        case .open, .closing: .malformed
+        }
+    }
+}
+
+extension DownstreamHTTP3: QUICHost {
+    func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
+        guard let key = self.endpoint.shared.keys?.current else { return nil }
+        return (self.endpoint.issueID(for: self, key: key), key)
+    }
+
+    func retire(_ id: ConnectionID) { self.endpoint.retire(id) }
+
+    func identity(for name: String?) -> QUICIdentity? {
+        let identity = self.listener.settings.tls.flatMap { self.endpoint.identities.identity(for: name, of: $0) }
+        if identity == nil { self.failure = .unknownName }
+        return identity
+    }
+
+    func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
+        guard let tls = self.listener.settings.tls else { return false }
+        self.failure =
+            self.endpoint.hasRoom ? self.security.establish(name: name, certificates: certificates, by: tls) : .limit
+        return self.failure == nil
+    }
+}
+
+extension DownstreamHTTP3: PacketSink {
+    var room: UnsafeMutableRawPointer { self.worker.packets.room }
+
+    func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8) {
+        if let way = self.ways.way(to: SocketName(address)) {
+            self.endpoint.send(count, by: way, congestion: congestion)
+        }
+    }
+}

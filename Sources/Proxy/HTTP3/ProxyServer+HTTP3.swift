@@ -1,0 +1,67 @@
+import ApusConfiguration
+import Backends
+import EventLoops
+import Glibc
+import Logging
+import NIOConcurrencyHelpers
+import NIOCore
+
+/// The UDP side of listeners with HTTP/3.
+extension ProxyServer {
+    /// The sockets of HTTP/3 that belong to a listener's first TCP socket: the same address, or systemd's of the same name.
+    ///
+    /// Throws ``ListeningSocket/Failure``.
+    func bindQUIC(for listener: Listener, at address: SocketAddress, isInherited: Bool) throws -> [QUICSockets] {
+        guard listener.http3 else { return [] }
+        do {
+            guard isInherited else { return [try QUICSockets.open(address, count: self.workers.count)] }
+            if let sockets = self.inheritedQUIC[listener.socket ?? ""] { return sockets }
+            throw ListeningSocket.Failure(
+                address: "socket \(listener.socket ?? "")",
+                call:
+                    "http3 needs datagram sockets of this name, as apus-http3.socket has them, and systemd passed none",
+                errno: ENOENT
+            )
+        } catch var failure as ListeningSocket.Failure {
+            failure.listener = listener.name
+            throw failure
+        }
+    }
+
+    func startQUIC(_ ports: [QUICSockets], of name: String, entrances: [Entrance]) async -> [QUICAcceptor] {
+        var acceptors: [QUICAcceptor] = []
+        for sockets in ports {
+            let accepting = self.cluster.accepting
+            acceptors.append(
+                await QUICAcceptor.start(
+                    sockets,
+                    entrances: entrances,
+                    shared: self.quic,
+                    accepting: accepting,
+                    logger: self.logger
+                )
+            )
+            let address = Endpoint(sockets.address).text
+            self.logger.notice("serving HTTP/3", metadata: ["listener": "\(name)", "address": "\(address)"])
+        }
+        return acceptors
+    }
+
+    /// After a reload: begins and ends HTTP/3 on the listeners that have stayed open.
+    ///
+    /// `bound`: The sockets of those that get it, by their names.
+    func changeQUIC(adding bound: [String: [QUICSockets]]) async {
+        var bound = bound
+        for (index, open) in self.state.withLockedValue({ $0.listeners }).enumerated() {
+            let ports = bound.removeValue(forKey: open.name) ?? []
+            let started = await self.startQUIC(ports, of: open.name, entrances: open.entrances)
+            let ended = self.state.withLockedValue { state in
+                state.listeners[index].quic += started
+                guard state.isClosing || !open.configured.http3 else { return [] as [QUICAcceptor] }
+                defer { state.listeners[index].quic = [] }
+                return state.listeners[index].quic
+            }
+            for acceptor in ended { await acceptor.close() }
+        }
+    }
+}

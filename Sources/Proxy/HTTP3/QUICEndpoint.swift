@@ -1,0 +1,247 @@
+import Base
+import Certificates
+import EventLoops
+import Glibc
+import Multiplexing
+import NIOCore
+import Synchronization
+
+/// One slot of a port of HTTP/3 on its event loop: gives packets to their connections, and begins new ones.
+///
+/// `+Strays` has the packets of connections that are not here. Confined to its event loop.
+final class QUICEndpoint: SocketSource, @unchecked Sendable {
+    /// From so many handshakes under way on all loops together, clients first have to prove their addresses.
+    private static let unprovenMax = 100
+    /// The most receive calls that empty the socket's queue when the endpoint leaves.
+    private static let lastCallsMax = 256
+
+    let sockets: QUICSockets
+    let slot: Int
+    let worker: Worker
+    let listener: LoopListener
+    let shared: QUICShared
+    let home: QUICHome
+    let outlet: DatagramOutlet
+    var identities = QUICIdentities()
+    var relay: QUICRelay
+    /// What is left this second of answers without a connection, and of packets for other hosts.
+    var allowances = (answers: SecondAllowance(10_000), forwards: SecondAllowance(50_000))
+    /// By each of their IDs.
+    private var connections: [ConnectionID: DownstreamHTTP3] = [:]
+    /// Connections whose handshake is under way, the oldest first.
+    private(set) var handshakes: [DownstreamHTTP3] = []
+    /// The free slots that it reads, too.
+    private var freeSlots: [Int: FreeSlot] = [:]
+    /// Whether it takes no new connections, and closes with its last one.
+    private var isLeaving = false
+    private var isClosed = false
+
+    init(_ sockets: QUICSockets, slot: Int, entrance: Entrance, shared: QUICShared) {
+        self.sockets = sockets
+        self.slot = slot
+        self.worker = entrance.worker
+        self.listener = entrance.listener
+        self.shared = shared
+        self.home = shared.home(of: sockets)
+        self.relay = QUICRelay(from: sockets.address)
+        self.outlet = DatagramOutlet(socket: sockets.descriptors[slot], isIPv6: sockets.address.protocol == .inet6) {
+            entrance.listener.metrics.countPackets($0, .unsent)
+        }
+        super.init()
+    }
+
+    func begin() {
+        self.worker.datagrams?.add(self)
+        _ = self.worker.sockets.watch(self.outlet.socket, for: self)
+    }
+
+    func count(_ outcome: QUICOutcome) { self.listener.metrics.countPackets(1, outcome) }
+
+    // MARK: Input
+
+    override func becameReady(_ events: SocketEvents, now: UInt64) {
+        _ = self.receive(from: self.outlet.socket, now: now)
+    }
+
+    /// Returns whether there was anything.
+    fileprivate func receive(from socket: CInt, now: UInt64) -> Bool {
+        guard !self.isClosed, let batch = self.worker.datagrams?.batch,
+            case .datagrams(let slots) = batch.receiveRequests(from: socket)
+        else { return false }
+        if !self.sockets.hasPackets.load(ordering: .relaxed) { self.sockets.hasPackets.store(true, ordering: .relaxed) }
+        for slot in slots where !self.isClosed {
+            let remarks = batch.remarks(slot)
+            let arrival = batch.arrival(slot, remarks)
+            let way = ClientWay(path: DatagramPath(client: batch.sender(slot), local: remarks.local))
+            var rest = batch.content(slot, arrival)[...]
+            while !rest.isEmpty {
+                let datagram = arrival.segmentSize > 0 ? rest.prefix(arrival.segmentSize) : rest
+                self.take(UnsafeRawBufferPointer(rebasing: datagram), by: way, congestion: remarks.congestion, now: now)
+                rest = rest.dropFirst(datagram.count)
+            }
+        }
+        batch.makeReady(slots)
+        return true
+    }
+
+    func take(_ datagram: UnsafeRawBufferPointer, by way: ClientWay, congestion: UInt8, now: UInt64) {
+        guard let packet = QUICPacket(datagram) else { return self.count(.dropped) }
+        guard packet.form != .otherVersion else {
+            return self.answer(.otherVersion, by: way, now: now) { packet.writeVersions(to: $0) }
+        }
+        guard let id = packet.id else { return self.count(.dropped) }
+        if let connection = self.connections[id] {
+            self.count(way.relay == nil ? .received : .relayed)
+            connection.receive(datagram, by: way, congestion: congestion, now: now)
+        } else if packet.form == .long {
+            self.admit(packet, id: id, by: way, congestion: congestion, now: now)
+        } else {
+            self.takeStray(packet, id: id, by: way, congestion: congestion, now: now)
+        }
+    }
+
+    /// Reads the slots that no instance has, so that clients of one that died hear of it at once.
+    func care(for slots: [Int]) {
+        for slot in self.freeSlots.keys where !slots.contains(slot) { self.stopReading(slot) }
+        for slot in slots where self.freeSlots[slot] == nil && !self.isClosed {
+            let source = FreeSlot(slot, of: self)
+            if self.worker.sockets.watch(self.sockets.descriptors[slot], for: source) { self.freeSlots[slot] = source }
+        }
+    }
+
+    fileprivate func stopReading(_ slot: Int) {
+        guard let source = self.freeSlots.removeValue(forKey: slot) else { return }
+        self.worker.sockets.unwatch(self.sockets.descriptors[slot])
+        self.worker.sockets.keepForThisTurn(source)
+    }
+
+    // MARK: New connections
+
+    private func admit(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
+        let date = WallClock.nanoseconds
+        // A client that is not answered sends its packet again, which then goes to another instance.
+        guard !self.isLeaving || !self.sockets.isInherited, let keys = self.shared.keys,
+            let opening = way.path.client.withBytes({ QUICOpening(packet, from: $0, keys: keys, date: date) })
+        else { return self.count(.dropped) }
+        guard !self.isLeaving, !opening.hasWrongToken, self.hasRoom, let configuration = self.listener.settings.http3
+        else {
+            return self.answer(.refused, by: way, now: now) { opening.writeRefusal(to: $0) }
+        }
+        let limit = max(1, self.listener.settings.handshakes.limit / self.worker.loopCount)
+        if opening.isProven || self.handshakes.count < min(limit / 2, max(1, Self.unprovenMax / self.worker.loopCount))
+        {
+            // As with TCP, the oldest handshake makes room for the newest.
+            if self.handshakes.count >= limit { self.handshakes.first?.endHandshake(.limit) }
+            let connection = DownstreamHTTP3(configuration, firstID: id, by: way, at: self)
+            self.connections[id] = connection
+            self.handshakes.append(connection)
+            if connection.open(opening, packet, by: way, congestion: congestion, keys: keys, now: now) {
+                return self.count(.received)
+            }
+        }
+        let next = keys.current.makeID(self.home, slot: self.slot)
+        self.answer(.retry, by: way, now: now) { target in
+            way.path.client.withBytes { opening.writeRetry(to: target, id: next, client: $0, keys: keys, date: date) }
+        }
+    }
+
+    /// Whether the node and the listener may have one more connection.
+    var hasRoom: Bool { self.worker.hasRoomForClient && self.listener.settings.slots.connections.room > 0 }
+
+    /// A new ID that leads to a connection.
+    func issueID(for connection: DownstreamHTTP3, key: QUICKeys.Key) -> ConnectionID {
+        while true {
+            let id = key.makeID(self.home, slot: self.slot)
+            guard self.connections[id] == nil else { continue }
+            self.connections[id] = connection
+            return id
+        }
+    }
+
+    func retire(_ id: ConnectionID) { self.connections[id] = nil }
+
+    func handshakeEnded(_ connection: DownstreamHTTP3) { self.handshakes.removeAll { $0 === connection } }
+
+    // MARK: Output
+
+    /// Sends the packet that was written to the room of the loop's sender.
+    func send(_ count: Int, by way: ClientWay, congestion: UInt8) {
+        let sender = self.worker.packets
+        guard let relay = way.relay else {
+            return sender.send(count, to: way.path, congestion: congestion, by: self.outlet)
+        }
+        let packet = UnsafeRawBufferPointer(start: sender.room, count: count)
+        self.pass(packet, as: .returned, of: way.path, congestion: congestion, to: relay)
+    }
+
+    /// Sends an answer that needs no connection; `write` returns its length.
+    func answer(_ outcome: QUICOutcome, by way: ClientWay, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
+        guard self.allowances.answers.take(now: now) else { return self.count(.limited) }
+        let count = write(self.worker.packets.room)
+        self.count(count > 0 ? outcome : .dropped)
+        if count > 0 { self.send(count, by: way, congestion: 0) }
+    }
+
+    // MARK: The end
+
+    /// Takes no new connections but those that the kernel has given to it already, and asks all clients to go elsewhere.
+    func leave() {
+        var calls = 0
+        while calls < Self.lastCallsMax, self.receive(from: self.outlet.socket, now: self.worker.now) { calls += 1 }
+        self.isLeaving = true
+        for connection in Array(self.connections.values) { connection.drain() }
+        self.closeIfOver()
+    }
+
+    /// Whether its connections are to end.
+    var isDraining: Bool { self.isLeaving || self.worker.isDraining }
+
+    func closeIfOver() { if self.isLeaving, self.connections.isEmpty { self.close() } }
+
+    /// Closes all connections, and gives the slot back.
+    func close() {
+        guard !self.isClosed else { return }
+        self.isClosed = true
+        for connection in Array(self.connections.values) { connection.closeNow() }
+        // The sockets may be closed before the turn ends.
+        self.worker.packets.turnEnded()
+        self.care(for: [])
+        self.worker.sockets.unwatch(self.outlet.socket)
+        self.sockets.release(self.slot)
+        self.relay.close()
+        self.worker.datagrams?.remove(self)
+    }
+}
+
+/// The socket of a slot that no instance has.
+private final class FreeSlot: SocketSource {
+    private let slot: Int
+    private let endpoint: QUICEndpoint
+
+    init(_ slot: Int, of endpoint: QUICEndpoint) {
+        self.slot = slot
+        self.endpoint = endpoint
+    }
+
+    override func becameReady(_ events: SocketEvents, now: UInt64) {
+        let sockets = self.endpoint.sockets
+        guard sockets.isFree(self.slot) else { return self.endpoint.stopReading(self.slot) }
+        _ = self.endpoint.receive(from: sockets.descriptors[self.slot], now: now)
+    }
+}
+
+/// How often something may be done in a second.
+struct SecondAllowance {
+    private let most: Int
+    private var used = 0
+    private var second: UInt64 = 0
+
+    init(_ most: Int) { self.most = most }
+
+    /// Whether it may be done once more; `now`: Nanoseconds of the monotonic clock.
+    mutating func take(now: UInt64) -> Bool {
+        if now / 1_000_000_000 != self.second { (self.second, self.used) = (now / 1_000_000_000, 0) }
+        self.used += 1
+        return self.used <= self.most
+    }
+}

@@ -1,0 +1,77 @@
+import EventLoops
+import Multiplexing
+
+/// Gathers the QUIC packets of one iteration of an event loop, and sends them with one system call.
+///
+/// Packets of one size for one client go to the kernel as one, which splits them as late as it can (UDP GSO). Confined to its
+/// event loop.
+final class PacketSender: SocketSource {
+    /// What the kernel splits at most.
+    private static let runMax = (bytes: 65_000, packets: 64)
+
+    /// Packets that go to the kernel as one.
+    private struct Run {
+        let slot: Int
+        let memory: UnsafeMutableRawPointer
+        let socket: CInt
+        let path: DatagramPath
+        let congestion: UInt8
+        /// Bytes of each packet; the last one may be shorter.
+        let size: Int
+        var bytes = 0
+
+        func hasRoom(for count: Int) -> Bool {
+            count <= self.size && self.bytes.isMultiple(of: self.size)
+                && self.bytes + count <= PacketSender.runMax.bytes
+                && self.bytes / self.size < PacketSender.runMax.packets
+        }
+    }
+
+    /// Where the next packet is written.
+    let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 16)
+    /// Not the one that receives: its slots are in use while packets are answered.
+    private let batch = DatagramBatch()
+    private unowned(unsafe) let loop: SocketLoop
+    private var run: Run?
+
+    init(on loop: SocketLoop) { self.loop = loop }
+
+    deinit { self.room.deallocate() }
+
+    /// Queues the packet in ``room``; `congestion`: The ECN field for its IP header.
+    func send(_ count: Int, to path: DatagramPath, congestion: UInt8, by outlet: DatagramOutlet) {
+        if self.run == nil { self.loop.keepForThisTurn(self) }
+        var run: Run
+        if let open = self.run, open.socket == outlet.socket, open.path == path, open.congestion == congestion,
+            open.hasRoom(for: count)
+        {
+            run = open
+        } else {
+            self.endRun()
+            let (slot, memory) = self.batch.freeSlot(for: outlet)
+            run = Run(
+                slot: slot,
+                memory: memory,
+                socket: outlet.socket,
+                path: path,
+                congestion: congestion,
+                size: count
+            )
+        }
+        (run.memory + run.bytes).copyMemory(from: self.room, byteCount: count)
+        run.bytes += count
+        self.run = run
+    }
+
+    private func endRun() {
+        guard let run = self.run.take() else { return }
+        let packets = ReceivedDatagrams(bytes: run.bytes, segmentSize: run.bytes > run.size ? run.size : 0)
+        self.batch.answer(run.slot, packets, to: run.path, congestion: run.congestion)
+    }
+
+    /// Sends all that is queued.
+    override func turnEnded() {
+        self.endRun()
+        self.batch.flush()
+    }
+}

@@ -1,0 +1,118 @@
+import ApusConfiguration
+import Backends
+import EventLoops
+import Logging
+import NIOCore
+import Synchronization
+
+/// Receives the packets of one port of HTTP/3 on the event loops, and keeps track of which slots take new connections.
+///
+/// Confined to the event loop of the listener's first entrance, except where a comment says otherwise.
+final class QUICAcceptor: @unchecked Sendable {
+    /// The time between two looks at the slots of other instances: so long new connections may go to one that has died.
+    private static let reviewPause = TimeAmount.milliseconds(100)
+    /// Clients of TCP that were told of the port, of whom one should have come.
+    private static let toldMax: UInt64 = 1_000
+
+    private let sockets: QUICSockets
+    private let endpoints: [QUICEndpoint]
+    private let entrance: Entrance
+    private let accepting: SharedAccepting
+    private let logger: Logger
+    /// The listener's handshakes on this loop when the port was opened.
+    private var handshakesBefore: UInt64 = 0
+    private var warnings: Set<String> = []
+    private var isClosed = false
+
+    private init(
+        _ sockets: QUICSockets,
+        endpoints: [QUICEndpoint],
+        entrance: Entrance,
+        accepting: SharedAccepting,
+        logger: Logger
+    ) {
+        self.sockets = sockets
+        self.endpoints = endpoints
+        self.entrance = entrance
+        self.accepting = accepting
+        self.logger = logger
+    }
+
+    /// Claims a slot for each event loop, as far as there are any, and begins to receive; from any thread.
+    ///
+    /// `accepting`: Whether this instance takes new connections from shared sockets.
+    static func start(
+        _ sockets: QUICSockets,
+        entrances: [Entrance],
+        shared: QUICShared,
+        accepting: SharedAccepting,
+        logger: Logger
+    ) async -> QUICAcceptor {
+        for socket in sockets.descriptors { DatagramSocket.prepareForQUIC(socket, at: sockets.address) }
+        let endpoints = zip(sockets.claim(entrances.count), entrances).map { slot, entrance in
+            QUICEndpoint(sockets, slot: slot, entrance: entrance, shared: shared)
+        }
+        for endpoint in endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.begin() }.get() }
+        let acceptor = QUICAcceptor(
+            sockets,
+            endpoints: endpoints,
+            entrance: entrances[0],
+            accepting: accepting,
+            logger: logger
+        )
+        try? await acceptor.entrance.worker.eventLoop.submit { acceptor.begin() }.get()
+        return acceptor
+    }
+
+    private func begin() {
+        self.handshakesBefore = self.entrance.listener.metrics.handshakes
+        if self.endpoints.isEmpty {
+            self.warn(
+                "other instances have all UDP sockets of HTTP/3; add lines with ListenDatagram= to the socket unit"
+            )
+        }
+        self.reviewAgainAndAgain()
+    }
+
+    private func reviewAgainAndAgain() {
+        let worker = self.entrance.worker
+        guard !self.isClosed, !worker.isStopped, !self.endpoints.isEmpty else { return }
+        self.review(accepting: !self.sockets.isInherited || self.accepting.takesPart(at: worker.now))
+        let told = (self.entrance.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
+        if told >= Self.toldMax, !self.sockets.hasPackets.load(ordering: .relaxed) {
+            self.warn("no client has come by HTTP/3, though many were told of it; let UDP through firewalls and fronts")
+        }
+        let pause = self.sockets.isInherited ? Self.reviewPause : .seconds(1)
+        worker.eventLoop.scheduleTask(in: pause) { [weak self] in self?.reviewAgainAndAgain() }
+    }
+
+    private func review(accepting: Bool) {
+        let review = self.sockets.review(self.endpoints.map(\.slot), accepting: accepting)
+        if review.isRefused {
+            self.warn(
+                "the kernel cannot choose sockets by connection IDs; a client whose address changes loses its connection"
+            )
+        }
+        guard let first = self.endpoints.first else { return }
+        first.care(for: review.caretaker == first.slot ? review.free : [])
+    }
+
+    /// Tells the log, once.
+    private func warn(_ text: String) {
+        guard self.warnings.insert(text).inserted else { return }
+        let address = Endpoint(self.sockets.address).text
+        self.logger.warning(
+            "\(text)",
+            metadata: ["listener": "\(self.entrance.listener.name)", "address": "\(address)"]
+        )
+    }
+
+    /// Leaves new connections to other instances, and ends the others in order; from any thread.
+    func close() async {
+        try? await self.entrance.worker.eventLoop.submit {
+            self.isClosed = true
+            self.review(accepting: false)
+        }.get()
+        for endpoint in self.endpoints { try? await endpoint.worker.eventLoop.submit { endpoint.leave() }.get() }
+    }
+}

@@ -1,0 +1,215 @@
+import Testing
+
+@testable import Multiplexing
+
+@Suite("A session of HTTP/3, with a real client of QUIC")
+struct HTTP3SessionTests {
+    private let peer = QUICPeer()
+
+    @Test("a request becomes text of HTTP/1.1, and the answer's text becomes frames")
+    func exchange() throws {
+        let stream = self.peer.ask(FramePeer.request + [("cookie", "a=1"), ("cookie", "b=2")])
+        let user = try #require(self.peer.streams.first)
+        #expect(self.peer.name == "a.example")
+        #expect(user.string == "GET / HTTP/1.1\r\nHost: a.example\r\nCookie: a=1; b=2\r\n\r\n")
+        user.write("HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n")
+        user.write(
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\nX-End: 1\r\n\r\n"
+        )
+        self.peer.exchange()
+        let answer = try #require(self.peer.answers[stream])
+        #expect(answer.sections == [":status: 103\nlink: </a>\n", ":status: 200\n", "x-end: 1\n"])
+        #expect(answer.body == Array("ab".utf8) && answer.isComplete)
+        #expect(
+            user.news.contains(.closed) && self.peer.session.streams.isEmpty && self.peer.session.unacknowledged == 0
+        )
+    }
+
+    @Test("a GET whose end comes apart from its head has no body")
+    func endApart() {
+        let stream = self.peer.open()
+        self.peer.send(StreamFrame.section(FramePeer.request), on: stream)
+        self.peer.send([], on: stream, isLast: true)
+        self.peer.exchange()
+        #expect(self.peer.streams.map(\.string) == ["GET / HTTP/1.1\r\nHost: a.example\r\n\r\n"])
+    }
+
+    @Test("a body without a length becomes chunks, with its trailers")
+    func chunks() throws {
+        let stream = self.peer.ask(QUICPeer.post, isLast: false)
+        self.peer.send(
+            StreamFrame.bytes(StreamFrame.data, [97]) + StreamFrame.section([("x", "y")]),
+            on: stream,
+            isLast: true
+        )
+        self.peer.exchange()
+        let user = try #require(self.peer.streams.first)
+        #expect(user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n") && user.news.contains(.complete))
+    }
+
+    @Test("a body comes no faster than it is used")
+    func window() throws {
+        let stream = self.peer.ask(QUICPeer.post + [("content-length", "200000")], isLast: false)
+        self.peer.send(
+            StreamFrame.bytes(StreamFrame.data, [UInt8](repeating: 97, count: 200_000)),
+            on: stream,
+            isLast: true
+        )
+        self.peer.exchange()
+        let user = try #require(self.peer.streams.first)
+        #expect((60_000..<66_000).contains(user.text.count))
+        for _ in 0..<2 {
+            user.stream?.textWasUsed()
+            self.peer.exchange()
+        }
+        #expect(user.text.count > 200_000 && user.news.contains(.complete))
+    }
+
+    @Test("an answer that comes before the end of its request arrives whole, and ends the request")
+    func earlyAnswer() throws {
+        let stream = self.peer.ask(QUICPeer.post, isLast: false)
+        let user = try #require(self.peer.streams.first)
+        user.write("HTTP/1.1 413 No\r\nContent-Length: 2\r\n\r\nno")
+        self.peer.exchange()
+        let answer = try #require(self.peer.answers[stream])
+        #expect(
+            answer.body == Array("no".utf8) && answer.isComplete && answer.reset == nil && user.news.contains(.closed)
+        )
+    }
+
+    @Test("an answer that breaks off is reset, and does not seem whole")
+    func brokenAnswer() throws {
+        let stream = self.peer.ask()
+        let user = try #require(self.peer.streams.first)
+        user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
+        user.stream?.leave()
+        self.peer.exchange()
+        #expect(self.peer.answers[stream]?.reset == 0x102 && self.peer.answers[stream]?.isComplete == false)
+    }
+
+    @Test("what only the strict rules refuse is a fault of that request alone")
+    func strictRules() {
+        self.peer.ask(FramePeer.request + [("host", "b.example")])
+        self.peer.ask()
+        #expect(self.peer.streams.map { $0.stream?.fault?.rule } == [.differingHosts, nil])
+    }
+
+    @Test(
+        "a request that its client gives up ends for its user",
+        arguments: [(true, true), (true, false), (false, true)]
+    )
+    func cancelled(resets: Bool, stops: Bool) {
+        self.peer.cancel(self.peer.ask(QUICPeer.post, isLast: !resets), resets: resets, stops: stops)
+        self.peer.exchange()
+        #expect(self.peer.streams.map { $0.news.contains(.closed) } == [true])
+    }
+
+    @Test("a client has as many streams as are allowed, and a new one for each that has ended")
+    func streamLimit() {
+        let peer = QUICPeer(streams: 2)
+        #expect([peer.ask(), peer.ask(), peer.open()] == [0, 4, -1])
+        peer.streams.first?.write("HTTP/1.1 204 No Content\r\n\r\n")
+        peer.exchange()
+        #expect([peer.open(), peer.open()] == [8, -1])
+    }
+
+    @Test("a client that gives up request after request is refused, and then loses its connection")
+    func rapidResets() {
+        let start = self.peer.now
+        for _ in 0..<2_000 where self.peer.closeCode == nil { self.peer.cancel(self.peer.ask()) }
+        #expect(
+            self.peer.session.abuse == .requests && self.peer.closeCode == 0x107,
+            "after \(self.peer.now - start) ns"
+        )
+    }
+
+    @Test("a client that resets stream after stream without a request loses its connection")
+    func unusedStreams() {
+        for _ in 0..<30 {
+            for _ in 0..<50 { self.peer.cancel(self.peer.open(), stops: false) }
+            self.peer.exchange()
+        }
+        #expect(self.peer.session.abuse == .requests && self.peer.closeCode == 0x107)
+    }
+
+    @Test("a few bytes that stand for megabytes of fields end the connection")
+    func fieldBomb() {
+        // A table of 4,096 bytes, one field in it, and a section that refers to that again and again.
+        let entry =
+            StreamFrame.text("x", first: 0x40, bits: 5)
+            + StreamFrame.text(String(repeating: "a", count: 4_000), first: 0, bits: 7)
+        self.peer.send([2, 0x3F, 0xE1, 0x1F] + entry, on: self.peer.open(isRequest: false))
+        self.peer.exchange()
+        self.peer.send(
+            StreamFrame.bytes(StreamFrame.headers, [2, 0] + repeatElement(0x80, count: 500)),
+            on: self.peer.open()
+        )
+        self.peer.exchange()
+        #expect(self.peer.session.abuse == .fields && self.peer.closeCode == 0x107)
+    }
+
+    @Test("a client that takes nothing has one piece of each answer kept for it")
+    func closedWindow() throws {
+        let peer = QUICPeer(window: 100)
+        peer.ask()
+        let user = try #require(peer.streams.first)
+        user.write(
+            Array("HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n".utf8) + repeatElement(0, count: 1_000_000)
+        )
+        peer.exchange()
+        #expect(peer.session.unacknowledged == 16_384 && user.waitingBytes == 1_000_000 - 16_384)
+    }
+
+    @Test("at the limit of unacknowledged bytes an answer goes on piece by piece")
+    func unacknowledged() throws {
+        let stream = self.peer.ask()
+        let user = try #require(self.peer.streams.first)
+        self.peer.session.unacknowledged = HTTP3Configuration.unacknowledgedMax
+        var most = 0
+        user.changed = { [unowned peer] _ in most = max(most, peer.session.unacknowledged) }
+        user.write(Array("HTTP/1.1 200 OK\r\nContent-Length: 200000\r\n\r\n".utf8) + repeatElement(0, count: 200_000))
+        self.peer.exchange()
+        #expect(most == HTTP3Configuration.unacknowledgedMax + 16_384)
+        #expect(self.peer.answers[stream]?.body.count == 200_000)
+    }
+
+    @Test("requests are served after the first GOAWAY, and refused after the final one")
+    func goodbye() {
+        self.peer.session.sayGoodbye(isFinal: false)
+        self.peer.ask()
+        self.peer.session.sayGoodbye(isFinal: true)
+        let late = self.peer.ask()
+        let told = StreamFrame.all(in: self.peer.answers[3]?.bytes.dropFirst() ?? []).filter {
+            $0.type == StreamFrame.goAway
+        }
+        #expect(told.map(\.payload) == [StreamFrame.number(1 << 62 - 4), [4]])
+        #expect(self.peer.streams.count == 1 && self.peer.answers[late]?.reset == 0x10B)
+    }
+
+    @Test("a priority that comes byte by byte is read", arguments: ["u=1", String(repeating: "i, ", count: 40) + "i"])
+    func splitPriority(text: String) {
+        for byte in StreamFrame.bytes(0xF0700, [0] + text.utf8) { self.peer.send([byte], on: self.peer.control) }
+        self.peer.exchange()
+        self.peer.ask()
+        #expect(self.peer.streams.count == 1 && self.peer.closeCode == nil)
+    }
+
+    @Test("a client that is not welcome gets no stream")
+    func unwelcome() {
+        let peer = QUICPeer(connects: false)
+        peer.isWelcome = false
+        peer.connect()
+        peer.ask()
+        #expect(peer.streams.isEmpty && peer.session.state == .closed && peer.closeCode != nil)
+    }
+
+    @Test("a handshake that is not finished times out")
+    func handshakeTimeout() throws {
+        let peer = QUICPeer(connects: false)
+        peer.receive(try #require(peer.nextPacket()))
+        peer.session.wake(now: peer.now + 9_000_000_000)
+        #expect(peer.session.state == .open)
+        peer.session.wake(now: peer.now + 10_000_000_000)
+        #expect(peer.session.state == .timedOut)
+    }
+}

@@ -1,0 +1,115 @@
+import Cryptography
+import Testing
+
+@testable import Multiplexing
+
+@Suite("IDs of QUIC, and packets without a connection")
+struct QUICPacketTests {
+    private let keys = QUICPeer.keys
+    private let home = QUICPeer.home
+
+    private func bytes(hexadecimal text: String) -> [UInt8] {
+        let digits = text.compactMap(\.hexDigitValue)
+        return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
+    }
+
+    /// What an answer to a datagram has; empty for none.
+    private func answer(to datagram: [UInt8], _ write: (QUICPacket, UnsafeMutableRawPointer) -> Int) -> [UInt8] {
+        let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 1)
+        defer { room.deallocate() }
+        let count = datagram.withUnsafeBytes { QUICPacket($0).map { write($0, room) } } ?? 0
+        return Array(UnsafeRawBufferPointer(start: room, count: count))
+    }
+
+    @Test("an ID tells members its home and anybody its slot, and no two are alike")
+    func ids() {
+        let ids = (0..<256).map { self.keys.current.makeID(self.home, slot: $0) }
+        #expect(ids.map(\.slot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
+        #expect(ids.allSatisfy { $0.kind == .client && self.keys.current.home(of: $0) == self.home })
+        #expect(QUICKeys(SymmetricKey(data: [2])).current.home(of: ids[0]) != self.home)
+    }
+
+    @Test("homes differ by host, node, address and port")
+    func homes() {
+        let others = [
+            QUICHome(.host("b"), address: "::", port: 443), QUICHome(.node("a"), address: "::", port: 443),
+            QUICHome(.host("a"), address: "0.0.0.0", port: 443), QUICHome(.host("a"), address: "::", port: 444),
+        ]
+        #expect(Set(others + [self.home]).count == 5)
+    }
+
+    @Test("IDs, reset tokens and packets between hosts keep their layout, which members of other releases read")
+    func layout() throws {
+        let bytes = self.bytes(hexadecimal: "33af72ef3bdce229e92af74b07165abbb6aa72ef")
+        let id = try #require(bytes.withUnsafeBytes { ConnectionID($0) })
+        #expect(id.kind == .client && id.slot == 5 && self.keys.current.home(of: id) == self.home)
+        let reset = self.answer(to: [0x40] + bytes + bytes) { $0.writeReset(to: $1, key: self.keys.current) }
+        #expect(Array(reset.suffix(16)) == self.bytes(hexadecimal: "2a6c7bec592225d01d7d3bc0506da7c3"))
+        let relayed = RelayedPacket(entrance: (443, 2), congestion: 1, addresses: Array(0..<48), packet: [9])
+        #expect(
+            Array(relayed.datagram(.forwarded, slot: 5, keys: self.keys).suffix(16))
+                == self.bytes(hexadecimal: "b16db82dd6514939f8a68804df995e17")
+        )
+    }
+
+    @Test("a packet between hosts is read with any key of the cluster, and not when a byte was changed")
+    func relayed() {
+        let relayed = RelayedPacket(entrance: (443, 2), congestion: 1, addresses: Array(0..<48), packet: [1, 2, 3])
+        let datagram = relayed.datagram(.returned, slot: 7, keys: self.keys)
+        let rotating = QUICKeys(SymmetricKey(data: [2]), others: [SymmetricKey(data: [1])])
+        #expect(datagram.withUnsafeBytes { RelayedPacket($0, keys: rotating) } == relayed)
+        #expect(datagram.withUnsafeBytes { QUICPacket($0)?.id.map { $0.kind == .returned && $0.slot == 7 } } == true)
+        for index in datagram.indices {
+            var changed = datagram
+            changed[index] ^= 1
+            #expect(changed.withUnsafeBytes { RelayedPacket($0, keys: self.keys) } == nil)
+        }
+    }
+
+    @Test("a reset is shorter than its cause", arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)])
+    func resets(cause: Int, length: Int) {
+        let datagram = [UInt8](repeating: 0x40, count: cause)
+        #expect(self.answer(to: datagram) { $0.writeReset(to: $1, key: self.keys.current) }.count == length)
+    }
+
+    @Test("only a datagram that could begin a connection is told the versions")
+    func versions() {
+        let head: [UInt8] = [0xC0, 1, 2, 3, 4, 2, 7, 7, 1, 8]
+        let told = self.answer(to: head + repeatElement(0, count: 1_190)) { $0.writeVersions(to: $1) }
+        #expect(Array(told.dropFirst()) == [0, 0, 0, 0, 1, 8, 2, 7, 7, 0, 0, 0, 1])
+        #expect(self.answer(to: head + repeatElement(0, count: 1_189)) { $0.writeVersions(to: $1) } == [])
+    }
+
+    @Test("the token of a Retry packet proves one address for ten seconds, to all members")
+    func retry() throws {
+        let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeID(self.home, slot: 0))
+        let retry = self.answer(to: try #require(peer.nextPacket())) { packet, room in
+            QUICPeer.address.withUnsafeBytes { client in
+                QUICOpening(packet, from: client, keys: self.keys, date: 0)?
+                    .writeRetry(to: room, id: id, client: client, keys: self.keys, date: 0) ?? 0
+            }
+        }
+        peer.room.copyMemory(from: retry, byteCount: retry.count)
+        peer.send(retry.count, to: UnsafeRawBufferPointer(start: nil, count: 0), congestion: 0)
+        let second = try #require(peer.nextPacket())
+        func isProven(
+            from address: [UInt8] = QUICPeer.address,
+            by keys: QUICKeys = QUICPeer.keys,
+            after seconds: UInt64 = 9
+        ) -> Bool? {
+            second.withUnsafeBytes { datagram in
+                address.withUnsafeBytes { client in
+                    QUICPacket(datagram).flatMap {
+                        QUICOpening($0, from: client, keys: keys, date: seconds * 1_000_000_000)
+                    }?.isProven
+                }
+            }
+        }
+        #expect(isProven(by: QUICKeys(SymmetricKey(data: [2]), others: [SymmetricKey(data: [1])])) == true)
+        #expect(isProven(by: QUICKeys(SymmetricKey(data: [2]))) == false)
+        #expect(isProven(from: QUICPeer.address.map { $0 == 127 ? 10 : $0 }) == false && isProven(after: 11) == false)
+        peer.receive(second)
+        peer.connect()
+        #expect(peer.session.isEstablished)
+    }
+}

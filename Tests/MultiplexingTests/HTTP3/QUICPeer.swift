@@ -1,0 +1,237 @@
+import Base
+import CQUICClient
+import Cryptography
+import HTTPWire
+
+@testable import Multiplexing
+
+/// Frames of HTTP/3 (RFC 9114 section 7), whose sections use no table.
+enum StreamFrame {
+    static let (data, headers, settings, goAway) = (0, 1, 4, 7)
+
+    /// A number of variable length (RFC 9000 section 16).
+    static func number(_ value: Int) -> [UInt8] {
+        let size = value < 1 << 6 ? 0 : value < 1 << 14 ? 1 : value < 1 << 30 ? 2 : 3
+        var bytes = (0..<1 << size).reversed().map { UInt8(truncatingIfNeeded: value >> (8 * $0)) }
+        bytes[0] |= UInt8(size << 6)
+        return bytes
+    }
+
+    static func bytes(_ type: Int, _ payload: [UInt8]) -> [UInt8] {
+        self.number(type) + self.number(payload.count) + payload
+    }
+
+    static func section(_ fields: [(String, String)]) -> [UInt8] {
+        let lines = fields.flatMap { self.text($0.0, first: 0x20, bits: 3) + self.text($0.1, first: 0, bits: 7) }
+        return self.bytes(self.headers, [0, 0] + lines)
+    }
+
+    /// A text behind its length, which begins in the last bits of a byte (RFC 9204 section 4.1).
+    static func text(_ text: String, first: UInt8, bits: Int) -> [UInt8] {
+        let most = 1 << bits - 1
+        var (bytes, rest) = ([first | UInt8(min(text.utf8.count, most))], text.utf8.count - most)
+        while rest >= 0 {
+            bytes.append(UInt8(rest & 127) | (rest > 127 ? 128 : 0))
+            rest = rest > 127 ? rest >> 7 : -1
+        }
+        return bytes + text.utf8
+    }
+
+    /// The whole frames among the bytes of a stream.
+    static func all(in bytes: ArraySlice<UInt8>) -> [(type: Int, payload: [UInt8])] {
+        var (rest, frames) = (bytes, [(type: Int, payload: [UInt8])]())
+        func number() -> Int? {
+            guard let first = rest.first, rest.count >= 1 << (first >> 6) else { return nil }
+            defer { rest = rest.dropFirst(1 << (first >> 6)) }
+            return rest.prefix(1 << (first >> 6)).dropFirst().reduce(Int(first & 63)) { $0 << 8 | Int($1) }
+        }
+        while let type = number(), let count = number(), count <= rest.count {
+            frames.append((type, Array(rest.prefix(count))))
+            rest = rest.dropFirst(count)
+        }
+        return frames
+    }
+}
+
+/// A session of HTTP/3 and a real client of QUIC, whose streams carry what a test chooses; both share a virtual clock.
+final class QUICPeer {
+    /// What came on a stream.
+    struct Answer {
+        var bytes: [UInt8] = []
+        var isComplete = false
+        var reset: Int?
+
+        var body: [UInt8] {
+            StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.data }.flatMap(\.payload)
+        }
+
+        /// Each as lines of `name: value`.
+        var sections: [String] {
+            StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.headers }.map { frame in
+                var text = [CChar](repeating: 0, count: 4_096)
+                let count = quic_client_decode(frame.payload, UInt(frame.payload.count), &text, UInt(text.count))
+                return count < 0
+                    ? "garbled" : String(decoding: text[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            }
+        }
+    }
+
+    static let keys = QUICKeys(SymmetricKey(data: [1]))
+    static let home = QUICHome(.host("a"), address: "::", port: 443)
+    /// 127.0.0.1, port 1, in the kernel's format.
+    static let address: [UInt8] =
+        withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
+    static let post = [(":method", "POST")] + FramePeer.request.dropFirst()
+    private static let certificate: (chain: [[UInt8]], key: [UInt8])? = SigningKey.make().flatMap { key in
+        OwnCertificate.pem(names: ["a.example"], key: key, validity: 0...1).map {
+            ([der($0)], der(key.pem))
+        }
+    }
+
+    private static func der(_ pem: [UInt8]) -> [UInt8] {
+        Base64.decode(Array(pem.split(separator: 10).filter { $0.first != UInt8(ascii: "-") }.joined())) ?? []
+    }
+
+    private(set) var session: HTTP3Session!
+    private var client: OpaquePointer?
+    /// The streams in the order of their requests.
+    private(set) var streams: [TestStream] = []
+    private(set) var answers: [Int64: Answer] = [:]
+    /// The name that the client has asked for.
+    private(set) var name: String?
+    private(set) var control: Int64 = -1
+    var now: UInt64 = 1_000_000_000
+    /// What the network makes of each of the client's packets.
+    var network: ([UInt8]) -> [[UInt8]] = { [$0] }
+    /// Whether the client is served when its handshake is done.
+    var isWelcome = true
+    let room = UnsafeMutableRawPointer.allocate(byteCount: 1_500, alignment: 1)
+    private var isBusy = false
+
+    /// `window`: Bytes that the server may send on a stream.
+    init(streams: Int = 100, window: UInt = 1 << 26, connects: Bool = true) {
+        let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
+        let timeouts: (UInt64, UInt64) = (10_000_000_000, 60_000_000_000)
+        let configuration = HTTP3Configuration(
+            serving: limits,
+            streams: streams,
+            timeouts: timeouts,
+            asksForCertificate: false
+        )
+        self.session = HTTP3Session(configuration, host: self, workspace: SectionWorkspace { 0 })
+        self.session.user = self
+        let event: quic_client_event = { owner, stream, bytes, count, isLast, reset in
+            let peer = Unmanaged<QUICPeer>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue()
+            peer.answers[stream, default: Answer()].bytes += UnsafeRawBufferPointer(start: bytes, count: Int(count))
+            if isLast { peer.answers[stream]?.isComplete = true }
+            if reset >= 0 { peer.answers[stream]?.reset = Int(reset) }
+        }
+        self.client = quic_client_make("a.example", window, Unmanaged.passUnretained(self).toOpaque(), event, self.now)
+        if connects { self.connect() }
+    }
+
+    deinit {
+        self.session.connectionEnded()
+        quic_client_free(self.client)
+        self.room.deallocate()
+    }
+
+    /// The code that the server has closed the connection with.
+    var closeCode: Int? { quic_client_close_code(self.client) < 0 ? nil : Int(quic_client_close_code(self.client)) }
+
+    /// `beginning`: The first bytes of the control stream.
+    func connect(beginning: [UInt8] = [0] + StreamFrame.bytes(StreamFrame.settings, [])) {
+        self.exchange()
+        self.control = self.open(isRequest: false)
+        self.send(beginning, on: self.control)
+        self.exchange()
+    }
+
+    /// Below 0 when the server allows no more streams.
+    func open(isRequest: Bool = true) -> Int64 { quic_client_open(self.client, isRequest) }
+
+    func send(_ bytes: [UInt8], on stream: Int64, isLast: Bool = false) {
+        quic_client_send(self.client, stream, bytes, UInt(bytes.count), isLast)
+    }
+
+    func cancel(_ stream: Int64, resets: Bool = true, stops: Bool = true) {
+        quic_client_cancel(self.client, stream, resets, stops)
+    }
+
+    /// Sends the head of a request, and returns its stream.
+    @discardableResult
+    func ask(_ fields: [(String, String)] = FramePeer.request, isLast: Bool = true) -> Int64 {
+        let stream = self.open()
+        self.send(StreamFrame.section(fields), on: stream, isLast: isLast)
+        self.exchange()
+        return stream
+    }
+
+    /// The client's next packet, which the session does not get.
+    func nextPacket() -> [UInt8]? {
+        let count = quic_client_write(self.client, self.room, self.now)
+        return count > 0 ? Array(UnsafeRawBufferPointer(start: self.room, count: count)) : nil
+    }
+
+    /// Passes packets both ways, until neither side has had any for longer than acknowledgements are delayed.
+    func exchange() {
+        var quietRounds = 0
+        while quietRounds < 3 {
+            self.isBusy = false
+            while let packet = self.nextPacket() { self.network(packet).forEach(self.receive) }
+            if self.session.handle != nil {
+                self.session.wake(now: self.now)
+                self.session.settle()
+                _ = self.session.produce(into: self, now: self.now)
+                self.session.tellUsers()
+            }
+            quietRounds = self.isBusy ? 0 : quietRounds + 1
+            self.now += self.isBusy ? 10_000 : 1_000_000
+        }
+    }
+
+    /// Gives a datagram to the session, which begins with the first that can begin one.
+    func receive(_ bytes: [UInt8]) {
+        self.isBusy = true
+        bytes.withUnsafeBytes { datagram in
+            Self.address.withUnsafeBytes { address in
+                guard let packet = QUICPacket(datagram) else { return }
+                if self.session.handle == nil {
+                    guard let opening = QUICOpening(packet, from: address, keys: Self.keys, date: 0),
+                        self.session.open(opening, from: address, keys: Self.keys, now: self.now)
+                    else { return }
+                }
+                self.session.receive(datagram, from: address, congestion: 0, now: self.now)
+            }
+        }
+    }
+}
+
+extension QUICPeer: StreamSessionUser, QUICHost, PacketSink {
+    func user(for stream: MessageStream) -> any MessageStreamUser {
+        let user = TestStream()
+        user.stream = stream
+        self.streams.append(user)
+        return user
+    }
+
+    func issueID() -> (id: ConnectionID, key: QUICKeys.Key)? {
+        (Self.keys.current.makeID(Self.home, slot: 0), Self.keys.current)
+    }
+
+    func retire(_ id: ConnectionID) {}
+
+    func identity(for name: String?) -> QUICIdentity? {
+        Self.certificate.flatMap { QUICIdentity(chain: $0.chain, key: $0.key) }
+    }
+
+    func accepts(name: String?, certificates: [[UInt8]]) -> Bool {
+        self.name = name
+        return self.isWelcome
+    }
+
+    func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8) {
+        self.isBusy = true
+        quic_client_read(self.client, self.room, UInt(count), self.now)
+    }
+}
