@@ -4,7 +4,7 @@ usage: activate.py NAME=PORTS_FILE... -- COMMAND...
 
 Opens an IPv4 socket of 127.0.0.1 for each NAME; the port that the kernel chose is written to PORTS_FILE. A PORTS_FILE that
 holds a number already stands for a descriptor that this process has inherited, which is passed on: so several commands
-share a socket.
+share a socket. NAME=udp:COUNT opens so many UDP sockets on the port of the socket before it, as ReusePort=yes does.
 """
 
 import fcntl
@@ -16,6 +16,14 @@ split = sys.argv.index("--")
 names, descriptors = [], []
 for argument in sys.argv[1:split]:
     name, path = argument.split("=", 1)
+    if path.startswith("udp:"):
+        for _ in range(int(path[4:])):
+            datagrams = socket.socket(type=socket.SOCK_DGRAM)
+            datagrams.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            datagrams.bind(address)
+            names.append(name)
+            descriptors.append(datagrams.detach())
+        continue
     names.append(name)
     if path.isdigit():
         descriptors.append(int(path))
@@ -24,9 +32,10 @@ for argument in sys.argv[1:split]:
     listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     listener.bind(("127.0.0.1", 0))
     listener.listen(4096)
+    address = listener.getsockname()
     descriptors.append(listener.detach())
     with open(path + ".new", "w") as file:
-        file.write(f"{socket.socket(fileno=os.dup(descriptors[-1])).getsockname()[1]}\n")
+        file.write(f"{address[1]}\n")
     os.rename(path + ".new", path)
 
 # Moved to high numbers first, so that none is overwritten before it has been moved.
