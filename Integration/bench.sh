@@ -46,6 +46,9 @@ CASES=(
     "tls-resumed|connection|a TLS connection for each small GET, resumed sessions"
     "h2-get|request|small GETs over HTTP/2 with TLS"
     "h2-64k|request|GETs of 64 KiB over HTTP/2 with TLS"
+    "h3-get|request|small GETs over HTTP/3, 8 at a time on 8 connections"
+    "h3-single|request|small GETs over HTTP/3, one at a time on 32 connections"
+    "h3-64k|request|GETs of 64 KiB over HTTP/3"
     "grpc|call|calls of gRPC over HTTP/2"
     "latency-all|request|constant rate"
     "latency-fast|request|constant rate, without Envoy"
@@ -109,6 +112,9 @@ run_case() {
         tls-full | tls-resumed) compare_handshakes "${CASE#tls-}" ;;
         h2-get) compare_http2 /tiny ;;
         h2-64k) compare_http2 /64k ;;
+        h3-get) compare_http3 /tiny 8 8 ;;
+        h3-single) compare_http3 /tiny 32 1 ;;
+        h3-64k) compare_http3 /64k 8 2 ;;
         grpc) compare_calls ;;
         latency-all) compare_latency ;;
         latency-fast) PEERS=$(peers_among haproxy nginx) compare_latency ;;

@@ -39,6 +39,11 @@ http2_load() {
     rm -f "$WORK/load.times"
 }
 
+# http3_load SECONDS ADDRESS PATH CONNECTIONS STREAMS
+http3_load() {
+    "${ON_LOAD_CORE[@]}" "$PROGRAMS/http3_load" "$2" "$3" "$1" "$4" "$5" 2>"$WORK/load.log"
+}
+
 # Requests at a constant rate, whether earlier ones were answered or not: constant_load SECONDS ADDRESS PATH RATE
 constant_load() {
     "${ON_LOAD_CORE[@]}" "$PROGRAMS/constant_rate" "$2" "$3" "$4" "$1" 256 2>"$WORK/load.log"

@@ -19,13 +19,15 @@ events { worker_connections $((2 * MAX_CONNECTIONS)); }
 CONF
         "nginx_$LAYER" "$port" "$name"
     } >"$WORK/$name.conf"
-    start "$name" taskset --cpu-list "$PROXY_CORES" nginx -e "$WORK/$name/error.log" -c "$WORK/$name.conf"
+    start "$name" taskset --cpu-list "$PROXY_CORES" "${NGINX[@]}" -e "$WORK/$name/error.log" -c "$WORK/$name.conf"
     PROXY_ADDRESS=127.0.0.1:$port
 }
 
 # nginx_http PORT NAME
 nginx_http() {
-    local route secure='' pass='proxy_pass http://web;' log='access_log off;'
+    local route secure='' pass='proxy_pass http://web;' log='access_log off;' host=http_host
+    # To nginx a request of HTTP/3 has no Host field.
+    if [[ -n $HTTP3 ]]; then host=host; fi
     if [[ $SCHEME == https ]]; then secure='ssl http2'; fi
     if [[ -n $GRPC ]]; then pass='grpc_pass grpc://web;'; fi
     # As Debian's nginx.conf has it.
@@ -51,10 +53,10 @@ $(each_backend '        server ADDRESS;')
     proxy_request_buffering off;
     proxy_http_version 1.1;
     proxy_set_header Connection "";
-    proxy_set_header Host \$http_host;
+    proxy_set_header Host \$$host;
     proxy_set_header X-Forwarded-For \$proxy_add_x_forwarded_for;
     proxy_set_header X-Forwarded-Proto $SCHEME;
-    proxy_set_header X-Forwarded-Host \$http_host;
+    proxy_set_header X-Forwarded-Host \$$host;
     proxy_set_header Via "1.1 nginx";
     grpc_set_header Host \$http_host;
     grpc_set_header X-Forwarded-For \$proxy_add_x_forwarded_for;
@@ -63,6 +65,7 @@ $(each_backend '        server ADDRESS;')
     grpc_set_header Via "2 nginx";
     server {
         listen 127.0.0.1:$1 backlog=4096 ${secure:-${GRPC:+http2}};
+        ${HTTP3:+listen 127.0.0.1:$1 quic reuseport; quic_gso on;}
         ${secure:+ssl_certificate $CERTIFICATE; ssl_certificate_key $CERTIFICATE; ssl_protocols TLSv1.2 TLSv1.3;}
         location / { $pass }
 CONF

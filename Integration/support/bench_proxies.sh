@@ -8,6 +8,8 @@ ON_LOAD_CORE=(taskset --cpu-list "$LOAD_CORE")
 # Settings that cases change:
 LAYER=http    # or tcp, udp: see bench_layer4.sh
 SCHEME=http   # https: clients speak TLS, and HTTP/2 if they like
+HTTP3=''      # not empty: they may speak HTTP/3, too
+NGINX=(nginx) # the command of that peer
 GRPC=''       # not empty: clients and backends speak HTTP/2 without TLS, as gRPC does inside of a site
 ROUTES=1      # the last one takes what no other matches
 ACCESS_LOG='' # not empty: a line of JSON for each request, with the same fields
@@ -93,6 +95,7 @@ listeners:
     address: 127.0.0.1:0
     $secure
     $compression
+    ${HTTP3:+http3: true}
     routes:
 YAML
     for ((route = 1; route < ROUTES; route++)); do

@@ -3,6 +3,10 @@
 
 # shellcheck source-path=SCRIPTDIR source=bench_loads.sh
 source "$SUPPORT/bench_loads.sh"
+# shellcheck source-path=SCRIPTDIR source=hosts.sh
+source "$SUPPORT/hosts.sh"
+# shellcheck source-path=SCRIPTDIR source=debian_programs.sh
+source "$SUPPORT/debian_programs.sh"
 
 # Prints those of the chosen peers that support a case: peers_among NAME...
 peers_among() {
@@ -104,6 +108,19 @@ compare_http2() {
     require_packages nghttp2-proxy
     printf 'nghttpx\t%s\n' "$(version_of nghttpx)" >>"$RESULTS/context"
     SCHEME=https PEERS="$PEERS nghttpx" compare http2_load "$1"
+}
+
+# GETs over HTTP/3, beside the nginx of Debian 13, since that of Debian 12 has none; needs root.
+# compare_http3 PATH CONNECTIONS STREAMS
+compare_http3() {
+    local NGINX client=$APUS_ROOT/Tests/CQUICClient own=$APUS_ROOT/Sources/CQUIC
+    require_packages mmdebstrap
+    make_debian trixie
+    mapfile -t NGINX < <(command_of_debian trixie /usr/sbin/nginx)
+    printf 'nginx of HTTP/3\t%s\n' "$("${NGINX[@]}" -v 2>&1 | sed 's/.*nginx.//')" >>"$RESULTS/context"
+    build_program http3_load -Wno-attributes -Wno-missing-field-initializers -I"$client/include" -I"$own/include" "$client/client.c" "$own/tls.c" \
+        -lngtcp2_crypto_gnutls -lngtcp2 -lnghttp3 -lgnutls
+    SCHEME=https HTTP3=yes PEERS=nginx compare http3_load "$@"
 }
 
 # A TLS connection for each GET. The cost of a handshake depends on the TLS library, so the results name it.
