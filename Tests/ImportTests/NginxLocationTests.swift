@@ -54,6 +54,8 @@ import Testing
         )
         let served = imported.yaml.split(separator: "\n      - ").filter { $0.contains("pool: ") }
         #expect(served.map { $0.contains("methods: [GET, HEAD]") } == [true, true], "\(imported.yaml)")
+        let refusals = imported.yaml.split(separator: "\n      - ").filter { $0.contains("status: 403") }
+        #expect(refusals.map { $0.contains("headers") } == [false], "\(imported.yaml)")
     }
 
     @Test("a page that needs a password is not shown for another path")

@@ -132,7 +132,8 @@ extension NginxImport {
             }
             if serving.contains(where: { $0.name == "return" }) {
                 var scope = scope
-                return inner.steps + rewriting(serving, in: &scope, location: next).steps
+                let own = rewriting(serving, in: &scope, location: next)
+                return inner.steps + own.steps + (own.isOver ? [] : content(of: serving, in: scope, location: next))
             }
         }
         return inner.steps + content(of: serving, in: scope, location: next)

@@ -133,6 +133,11 @@ extension NginxImport {
         in scope: inout NginxScope,
         location: NginxLocation?
     ) -> (steps: [Step], isOver: Bool) {
+        // nginx runs none of them for methods that the block's `limit_except` does not name.
+        if let limit = block.last(where: { $0.name == "limit_except" }) {
+            let named = rewriting(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
+            return ([.group(limit.methods, named.steps)], false)
+        }
         var steps: [Step] = []
         for (index, directive) in block.enumerated() {
             switch directive.name {

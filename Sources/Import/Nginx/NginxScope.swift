@@ -96,11 +96,8 @@ struct NginxScope {
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
     var tried: NginxDirective? { levels.last?.last { $0.name == "try_files" } }
 
-    /// The `limit_except` of the innermost location: it holds in an `if`, but not in inner locations.
-    var limit: NginxDirective? {
-        let conditional = levels.dropLast().last?.contains { $0.name == "if" && $0.block == levels.last } ?? false
-        return levels.dropLast(conditional ? 1 : 0).last?.last { $0.name == "limit_except" }
-    }
+    /// The `limit_except` of the innermost block, which inner blocks do not inherit.
+    var limit: NginxDirective? { levels.last?.last { $0.name == "limit_except" } }
 
     /// Whether a switch is on.
     func isOn(_ name: String, otherwise: Bool = false) -> Bool { last(name).map { $0.argument != "off" } ?? otherwise }
