@@ -48,6 +48,13 @@ import Testing
         #expect(imported.yaml.matches(of: /status: 501/).count == 4)
     }
 
+    @Test("the work for many rules for paths does not double with each", .timeLimit(.minutes(5)))
+    func veryManyRewrites() throws {
+        let rules = (1...40).map { "http-request replace-path /\($0)/(.*) /\\1" }.joined(separator: "\n    ")
+        let imported = try site("\(rules)\n    use_backend other if { path /x }")
+        #expect(imported.yaml.matches(of: /status: 501/).count == 40, "\(imported.yaml)")
+    }
+
     @Test("fields that the node writes have one value, and stay where a client's own are taken away")
     func ownFields() throws {
         let added = try site("http-request add-header X-Forwarded-Proto https")

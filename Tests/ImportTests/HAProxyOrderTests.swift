@@ -64,6 +64,23 @@ import Testing
         #expect(yaml.contains(wanted), "\(yaml)")
     }
 
+    @Test("each setting of the statistics switches their page on")
+    func statisticsBySetting() throws {
+        let yaml = try site("", backend: "stats auth a:b\n\(Self.server)").yaml
+        #expect(yaml.contains("- match: {path_regex: \"/haproxy.*\"}\n        respond: {status: 501}"), "\(yaml)")
+    }
+
+    @Test(
+        "a variable that is changed again is not taken for its first value",
+        arguments: ["unset-var(txn.a)", "set-var-fmt(txn.a) b"]
+    )
+    func changedVariable(rule: String) throws {
+        let imported = try site(
+            "http-request set-var(txn.a) path\nhttp-request \(rule)\nuse_backend other if { var(txn.a) -m str /a }"
+        )
+        #expect(imported.remarks.contains { $0.contains("unserved use_backend") }, "\(imported.remarks)")
+    }
+
     @Test("later conditions look at the path with its new beginning")
     func newBeginning() throws {
         let yaml = try site(
@@ -85,13 +102,32 @@ import Testing
         #expect(imported.remarks.map { $0.hasPrefix("4 unserved http-request replace-path") } == [true])
     }
 
-    @Test("a second change of the path is named")
-    func secondChange() throws {
+    @Test(
+        "two changes of a path become one",
+        arguments: [
+            ("replace-path /b/(.*) /c/\\1", "{path_prefix: /a}\n        rewrite: {path_prefix: /c}"),
+            ("replace-path /b/x/(.*) /\\1", "{path_prefix: /a/x}\n        rewrite: {path_prefix: /}"),
+            ("set-path /v2%[path]", "{path_prefix: /a}\n        rewrite: {path_prefix: /v2/b}"),
+            ("set-path /new if { path /b/old }", "{path: /a/old}\n        rewrite: {path: /new}"),
+        ]
+    )
+    func secondChange(rule: String, route: String) throws {
+        let first = "http-request replace-path /a/(.*) /b/\\1"
+        for imported in [
+            try site(first, backend: "http-request \(rule)\n\(Self.server)"),
+            try site("\(first)\nhttp-request \(rule)"),
+        ] {
+            #expect(imported.yaml.contains("- match: \(route)"), "\(imported.yaml)")
+            #expect(imported.remarks == [])
+        }
+    }
+
+    @Test("changes of a path that cannot be joined are named")
+    func otherChange() throws {
         let imported = try site(
-            "http-request replace-path /a/(.*) /b/\\1",
-            backend: "http-request replace-path /b/(.*) /c/\\1\n\(Self.server)"
+            "http-request replace-path /a/(.*) /b/\\1\nhttp-request replace-path ^/b/([0-9]+)/(.*) /\\2/\\1"
         )
-        #expect(imported.remarks.map { $0.hasPrefix("4 changed http-request replace-path") } == [true])
+        #expect(imported.remarks.map { $0.hasPrefix("5 changed http-request replace-path") } == [true])
     }
 
     @Test(

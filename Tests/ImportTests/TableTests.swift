@@ -31,7 +31,8 @@ import Testing
     @Test("keywords with nothing to do change nothing in what is made")
     func unneededKeywords() throws {
         let text = "listen web\n mode http\n bind :81\nROW server a 10.0.0.1:80\n"
-        let names = HAProxyTable.unneeded.keys.sorted()
+        // Settings of the statistics switch their page on.
+        let names = HAProxyTable.unneeded.keys.filter { !$0.hasPrefix("stats ") }.sorted()
         let imported = try haproxy(text.replacing("ROW", with: names.map { " \($0) 7\n" }.joined()))
         #expect(try imported.yaml == haproxy(text.replacing("ROW", with: "")).yaml)
         #expect(imported.remarks == [])

@@ -27,8 +27,8 @@ struct PathChange {
 
     /// What later conditions see of it.
     var kind: MovedPath.Kind {
-        guard let prefix, let replaced else { return target.contains("$") ? .other : .fixed(target) }
-        return .prefix(old: replaced + "/", new: prefix.hasSuffix("/") ? prefix : prefix + "/")
+        guard let prefix, let replaced else { return .init(template: target.replacing("$uri", with: "${path}")) }
+        return .prefix(old: replaced.asFolder, new: prefix.asFolder)
     }
 
     private mutating func whole(_ target: String) {

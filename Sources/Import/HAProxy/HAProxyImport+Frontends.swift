@@ -131,7 +131,7 @@ extension HAProxyImport {
     /// The step in the place of a section's page with statistics: it has all paths that begin so, and no server gets them.
     private func statistics(of section: HAProxySection) -> [Step] {
         guard section.listenerKind == .http, let path = section.statistics,
-            let line = section.last("stats uri") ?? section.last("stats enable")
+            let line = section.last("stats uri") ?? section.statisticsLine
         else { return [] }
         remarks.add(.unserved, line.text, at: line.place, "apus top, apus pools and the admin API tell this")
         var when = Expression.condition(.path, [Pattern(kind: .prefix, text: path)])
@@ -245,7 +245,11 @@ extension HAProxyImport {
             (bind.options["ssl-min-ver"]?.last ?? words.drop { $0 != "ssl-min-ver" }.dropFirst().first) == "TLSv1.3"
             || !Set(words).isDisjoint(with: ["force-tlsv13", "no-tlsv12"])
         if isNewest { listener.settings["tls.minimum_version"] = "1.3" }
-        if let authority = bind.options["ca-file"]?.first, let mode = bind.options["verify"]?.first, mode != "none" {
+        if listener.kind == .tcp, let names = bind.options["alpn"]?.last {
+            listener.settings["tls.alpn"] = .list(names.split(separator: ",").map { .text(String($0)) })
+        }
+        let authorities = bind.options["ca-file"] ?? bind.options["ca-verify-file"]
+        if let authority = authorities?.first, let mode = bind.options["verify"]?.first, mode != "none" {
             listener.settings["tls.client_certificates.ca"] = .text(path(authority, "ca-base"))
             if let lists = bind.options["crl-file"]?.first {
                 listener.settings["tls.client_certificates.crl"] = .text(path(lists, "ca-base"))

@@ -35,9 +35,12 @@ struct HAProxySection {
     /// Where it begins.
     var place: Place
 
+    /// A line that switches the page with statistics on, as each of its settings does.
+    var statisticsLine: HAProxyLine? { last("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
+
     /// The path of the page with statistics; nil for none.
     var statistics: String? {
-        guard let uri = last("stats uri")?.arguments.first ?? (last("stats enable") == nil ? nil : "/haproxy") else {
+        guard let uri = last("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
             return nil
         }
         return String(uri.prefix { $0 != "?" && $0 != ";" })
@@ -59,17 +62,19 @@ struct HAProxySection {
     /// The section with what its variables were set to in their places; those that depend on conditions stay.
     var withoutVariables: Self {
         var values: [String: String?] = [:]
-        for line in lines
-        where ["http-request set-var", "tcp-request set-var"].contains(line.name) && line.words.count > 2 {
+        let changes = [
+            "http-request set-var", "tcp-request set-var", "http-request set-var-fmt", "http-request unset-var",
+        ]
+        for line in lines where changes.contains(line.name) {
             guard let open = line.words[1].firstIndex(of: "("), line.words[1].hasSuffix(")") else { continue }
             let name = "var\(line.words[1][open...])"
-            let isPlain = line.words.count == 3 && values[name] == nil
+            let isPlain = line.name.hasSuffix(" set-var") && line.words.count == 3 && values[name] == nil
             values[name] = .some(isPlain ? line.words[2] : nil)
         }
         var section = self
         for (name, value) in values {
             guard let value else { continue }
-            for index in section.lines.indices where section.lines[index].name != "http-request set-var" {
+            for index in section.lines.indices where !changes.contains(section.lines[index].name) {
                 section.lines[index].words = section.lines[index].words.map { $0.replacing(name, with: value) }
             }
         }

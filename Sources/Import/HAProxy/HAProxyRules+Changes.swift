@@ -203,11 +203,7 @@ extension HAProxyRules {
         if change.prefix == nil, target == "${path}" { return [] }
         let meaning = PathMeaning(groups: change.expression, prefix: change.replaced)
         return [
-            Change(
-                when: Expression.all([when, change.condition]).resolvedAlone,
-                meaning: meaning,
-                newPath: change.kind
-            ) {
+            Change(when: when.resolvedAlone, paths: change.condition, meaning: meaning, newPath: change.kind) {
                 settings in
                 if let prefix = change.prefix {
                     settings["rewrite.path_prefix"] = .text(prefix)
@@ -226,7 +222,7 @@ extension HAProxyRules {
         let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         if text == "${path}", isKept { return [] }
         return [
-            Change(when: when.resolvedAlone, newPath: parts[0].contains("${") ? .other : .fixed(parts[0])) { settings in
+            Change(when: when.resolvedAlone, newPath: .init(template: parts[0])) { settings in
                 settings["rewrite.path"] = .text(parts[0])
                 if parts.count == 2 || !isKept { settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
             }
@@ -237,7 +233,7 @@ extension HAProxyRules {
 extension Settings {
     /// Lets what a backend's rules set or remove count, since they see a request after those of the frontend.
     mutating func keepRequestChanges(of backend: Settings) {
-        if let host = backend["rewrite.host"] { self["rewrite.host"] = host }
+        for key in ["rewrite.host", "rewrite.query"] { self[key] = backend[key] ?? self[key] }
         let set = backend["request_headers.set"]?.settings.entries ?? []
         let removed = backend["request_headers.remove"]?.elements ?? []
         let names = Set((set.map(\.key) + removed.compactMap(\.text)).map { $0.lowercased() })

@@ -15,6 +15,8 @@ struct HAProxyRules {
     /// A change that a rule makes to requests or answers that go on.
     struct Change {
         var when: Expression
+        /// The paths that the rule's own expression matches, as earlier rules have left them.
+        var paths = Expression.constant(true)
         /// Whether it also applies to the node's own answers.
         var isForAnswers = false
         /// Whether it keeps clients out, so that it stays however many changes there are.
@@ -41,14 +43,16 @@ struct HAProxyRules {
         // Requests that an `allow` rule lets pass skip all later rules of its kind.
         var allowed: [String: [Expression]] = [:]
         // Later rules see the path that an earlier one has set.
-        var moved: [MovedPath] = []
+        var moved: MovedPath?
         let lines = section.lines.inOrderOfRules.filter { $0.name != "acl" }
+        let movesTooMuch = lines.count(where: movesSomePaths) > Self.changeLimit
         for (index, line) in lines.enumerated() {
             let isTCP = line.name.hasPrefix("tcp-request")
             // Rules for answers, and old redirects, are none that `allow` lets a request skip.
             let kind = isTCP ? line.name : line.words[0]
-            let own = moved.reduce(conditions.condition(of: line)) { $1.seen(in: $0) }
-            let when = Expression.all([own] + allowed[kind, default: []].map { .not($0) }).resolvedAlone
+            let own = conditions.condition(of: line)
+            let when = Expression.all([moved?.seen(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
+                .resolvedAlone
             if line.name == "http-request allow" || isTCP && line.arguments.first == "accept" {
                 if !when.hasUnknown { allowed[kind, default: []].append(when) }
             } else if let limit = limit(line, when) {
@@ -60,14 +64,22 @@ struct HAProxyRules {
             } else if let rules = answerRules(line, when) {
                 changes += rules
             } else if let change = change(line, when: when) {
-                changes += change.map { followed($0, of: line, lines[(index + 1)...], later, &moved) }
+                changes += change.map { change in
+                    var change = change
+                    change.when =
+                        Expression.all([change.when, moved?.seen(in: change.paths) ?? change.paths])
+                        .resolvedAlone
+                    // Each one that is followed doubles later conditions, and these would not be carried over anyway.
+                    if movesTooMuch, change.newPath != nil, change.when != .constant(true) { return crowdedOut(change) }
+                    return followed(change, of: line, lines[(index + 1)...], later, &moved)
+                }
             } else if case .refused? = HAProxyTable.rule(for: line.name)?.chosen(for: line.arguments) {
                 // It may have turned away anybody.
                 steps.append(.route(when, .status(403)))
             }
         }
         changes = limited(changes)
-        let following = moved.reduce(later) { steps, moved in steps.map(moved.seen) }
+        let following = moved.map { later.map($0.seen) } ?? later
         return (steps + following).enumerated().map { index, step in
             Self.changed(step, index < steps.count ? changes.filter(\.isForAnswers) : changes)
         }
@@ -84,17 +96,27 @@ struct HAProxyRules {
             at: first.place,
             "changes under conditions: write them for the routes that need them"
         )
-        let advice = "paths change under too many conditions: write a route with rewrite for each"
         return changes.compactMap { change in
             if change.when == .constant(true) || change.isGuard || change.answer != nil { return change }
-            guard change.newPath == nil else {
-                return Change(
-                    when: change.when,
-                    answer: .unserved(remarks.add(.unserved, text, at: first.place, advice))
-                )
-            }
+            guard change.newPath == nil else { return crowdedOut(change) }
             return change.otherwise.map { Change(when: .constant(true), apply: $0) }
         }
+    }
+
+    /// Whether a rule changes the paths of some requests, and not of all.
+    private func movesSomePaths(_ line: HAProxyLine) -> Bool {
+        guard line.name.contains(#/^req|-(path|uri)/#) else { return false }
+        return (change(line, when: conditions.condition(of: line)) ?? []).contains {
+            $0.newPath != nil && ($0.when != .constant(true) || $0.paths != .constant(true))
+        }
+    }
+
+    /// 501 in the place of a change of paths for which there are too many conditions.
+    private func crowdedOut(_ change: Change) -> Change {
+        let advice = "paths change under too many conditions: write a route with rewrite for each"
+        let place = section.lines.first?.place ?? section.place
+        let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: place, advice)
+        return Change(when: change.when, answer: .unserved(comment))
     }
 
     /// A change, whose new path later rules and steps see from now on; 501 where they cannot.
@@ -103,10 +125,10 @@ struct HAProxyRules {
         of line: HAProxyLine,
         _ rules: ArraySlice<HAProxyLine>,
         _ steps: [Step],
-        _ moved: inout [MovedPath]
+        _ moved: inout MovedPath?
     ) -> Change {
         guard let kind = change.newPath else { return change }
-        let path = MovedPath(when: change.when, kind: kind)
+        let path = MovedPath(when: change.when, kind: kind, earlier: moved.map { [$0] } ?? [])
         // Rules for answers look at no path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
         guard later.allSatisfy(path.canFollow), steps.allSatisfy(path.canFollow) else {
@@ -116,11 +138,12 @@ struct HAProxyRules {
                 answer: .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
             )
         }
-        if !moved.isEmpty || steps.contains(where: \.changesPath) {
-            let advice = "a route changes a path once: of several rules for a request, backends get the path of one"
+        let others = (moved.map { [$0.kind] } ?? []) + steps.flatMap(\.newPaths)
+        if !others.isEmpty, (others + [kind]).contains(.other) || moved?.canFollow(change.paths) == false {
+            let advice = "only changes of prefixes and fixed paths are joined: of others, backends get the path of one"
             remarks.add(.changed, line.text, at: line.place, advice)
         }
-        moved.insert(path, at: 0)
+        moved = path
         return change
     }
 
@@ -139,24 +162,30 @@ struct HAProxyRules {
         switch step {
         case .group(let when, let inner): return .group(when, inner.map { changed($0, changes) })
         case .route(let when, let route):
-            var variants: [(Expression, WrittenRoute)] = [(when, route)]
+            var variants: [(when: Expression, route: WrittenRoute, paths: [MovedPath.Kind])] = [(when, route, [])]
             for change in changes {
-                variants = variants.flatMap { when, route in
-                    guard route.isForwarded || change.isForAnswers else { return [(when, route)] }
+                variants = variants.flatMap { when, route, paths in
+                    guard route.isForwarded || change.isForAnswers else { return [(when, route, paths)] }
                     var changed = change.answer.map { route.answered($0) } ?? route
+                    if change.newPath != nil {
+                        (changed.settings["rewrite.path"], changed.settings["rewrite.path_prefix"]) = (nil, nil)
+                    }
                     change.apply(&changed.settings)
                     if let meaning = change.meaning { changed.meaning = meaning }
                     // The target of a redirect is no secret, so no password is needed to see it.
                     if changed.target["redirect"] != nil { changed.settings["basic_auth"] = nil }
-                    if change.when == .constant(true) { return [(when, changed)] }
-                    return [(.all([when, change.when]), changed), (when, route)]
+                    let more = paths + [change.newPath].compactMap { $0 }
+                    if change.when == .constant(true) { return [(when, changed, more)] }
+                    return [(.all([when, change.when]), changed, more), (when, route, paths)]
                 }
             }
-            for index in variants.indices where variants[index].1.isForwarded {
-                variants[index].1.settings.keepRequestChanges(of: route.settings)
+            for index in variants.indices where variants[index].route.isForwarded {
+                variants[index].route.settings.keepRequestChanges(of: route.settings)
+                // The route's own change is that of a backend, whose rules come last.
+                variants[index].route.join(variants[index].paths + [route.newPath].compactMap { $0 })
             }
-            if variants.count == 1 { return .route(variants[0].0, variants[0].1) }
-            return .group(.constant(true), variants.map { .route($0.0, $0.1) })
+            if variants.count == 1 { return .route(variants[0].when, variants[0].route) }
+            return .group(.constant(true), variants.map { .route($0.when, $0.route) })
         }
     }
 
@@ -309,11 +338,11 @@ extension WrittenRoute {
 }
 
 extension Step {
-    /// Whether any of its routes gives backends another path.
-    fileprivate var changesPath: Bool {
+    /// What its routes make of paths for backends.
+    fileprivate var newPaths: [MovedPath.Kind] {
         switch self {
-        case .route(_, let route): ["rewrite.path", "rewrite.path_prefix"].contains { route.settings[$0] != nil }
-        case .group(_, let inner): inner.contains(where: \.changesPath)
+        case .route(_, let route): [route.newPath].compactMap { $0 }
+        case .group(_, let inner): inner.flatMap(\.newPaths)
         }
     }
 }
