@@ -188,7 +188,7 @@ import Testing
             others: files
         )
         #expect(imported.outcome.text.contains("# CERTIFICATE MISSING"))
-        #expect(imported.yaml.contains("respond: {status: 403}"))
+        #expect(imported.yaml.contains("routes:\n      \(CertificateTests.refusal)"), "\(imported.yaml)")
     }
 
     @Test("a listener whose guard cannot be used lets nobody in")

@@ -44,6 +44,32 @@ import Testing
         #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
     }
 
+    /// The first route of a listener that has lost its TLS.
+    static let refusal = "- match: {client: [0.0.0.0/0, \"::/0\", unix]}\n        respond: {status: 503}"
+
+    @Test(
+        "a site without a certificate that can be used is not served in plain text",
+        arguments: ["ssl_certificate /gone.pem;", "ssl_certificate $ssl_server_name.pem;", ""]
+    )
+    func noneThere(certificate: String) throws {
+        let imported = try nginx("server { listen 443 ssl; \(certificate) location / { proxy_pass http://10.0.0.1; } }")
+        #expect(imported.yaml.contains("routes:\n      \(Self.refusal)"), "\(imported.yaml)")
+        #expect(imported.configuration.listeners[0].routes.count == 2)
+        #expect(imported.outcome.remarks.lines.contains { $0.contains("https answers 503 to all requests") })
+    }
+
+    @Test("connections are not passed on in plain text where their certificate is missing")
+    func connections() throws {
+        let imported = [
+            try haproxy("listen db\n mode tcp\n bind :5433 ssl crt /gone.pem\n server a 10.0.0.1:5432"),
+            try nginx("stream { server { listen 5433 ssl; proxy_pass 10.0.0.1:5432; } }"),
+        ]
+        for imported in imported {
+            #expect(!imported.yaml.contains(":5433"), "\(imported.yaml)")
+            #expect(imported.outcome.remarks.lines.contains { $0.contains("nothing listens for") })
+        }
+    }
+
     private func chains(_ one: String, _ other: String) throws -> Imported {
         let routes =
             "{virtual_hosts: [{domains: ['*'], routes: [{match: {prefix: /}, direct_response: {status: 204}}]}]}"

@@ -102,7 +102,7 @@ import Testing
         let unknown =
             "{require_client_certificate: true, common_tls_context: {tls_certificate_sds_secret_configs: [{name: own}]}}"
         let closed = try self.imported(chain: "transport_socket: {typed_config: \(unknown)}")
-        #expect(closed.yaml.contains("status: 403"), "\(closed.yaml)")
+        #expect(closed.yaml.contains(CertificateTests.refusal), "\(closed.yaml)")
     }
 
     @Test(

@@ -71,7 +71,12 @@ struct Repair {
             {
                 listener.routes = listener.kind == .http ? [.status(403)] : []
             }
+            let tls = listener.settings["tls"]
             take(rest, outOf: &listener.settings)
+            if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
+                remarks.add(.refused, error.path, at: Place(file: file, line: 1), listener.closure)
+                listener.close(without: tls)
+            }
             // Without what guarded it, a listener lets nobody in.
             let isOpened = Self.guards.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
             if isOpened { listener.routes = [.status(403)] }

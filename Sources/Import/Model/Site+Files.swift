@@ -39,16 +39,11 @@ extension Site {
                 listeners[index].settings["tls.certificates"] = .list(certificates)
                 continue
             }
-            for path in Setting.mapping(tls.settings).texts where path.hasPrefix("/") && !isThere(path) {
-                tell(path, "clients of \(listeners[index].name) speak no TLS until it is there")
-            }
-            listeners[index].settings["tls"] = nil
-            listeners[index].comments += [
-                "CERTIFICATE MISSING: clients speak no TLS here until it is on this host and this line is a key:",
-                "tls: \(Writer.flow(tls))",
-            ]
-            // Clients that had to show a certificate can no longer do so, and are refused.
-            if authority != nil { listeners[index].routes = listeners[index].kind == .http ? [.status(403)] : [] }
+            let missing = Setting.mapping(tls.settings).texts.filter { $0.hasPrefix("/") && !isThere($0) }
+            let closed = listeners[index].closure
+            for path in missing { tell(path, "\(closed): put it there and import again") }
+            if missing.isEmpty { tell("certificate", "\(closed): name a file for it and import again") }
+            listeners[index].close(without: tls)
         }
         for index in listeners.indices {
             listeners[index].leaveOutPages(where: { !isThere($0) }) { tell($0, "clients get the usual page") }
@@ -73,10 +68,32 @@ extension Site {
 }
 
 extension Site.Listener {
+    /// What is said of a listener that has lost its TLS.
+    var closure: String { kind == .http ? "\(name) answers 503 to all requests" : "nothing listens for \(name)" }
+
+    /// Takes away TLS that cannot be used, and lets nobody in without it.
+    ///
+    /// Routes for requests stay behind one for all clients, since `apus check` refuses any behind a route without a match.
+    mutating func close(without tls: Setting) {
+        settings["tls"] = nil
+        let remedy = kind == .http ? "; or give the listener this key, and delete its first route" : ", which adds"
+        comments += [
+            "CERTIFICATE MISSING: \(closure). Put the files on this host and import again\(remedy):",
+            "tls: \(Writer.flow(tls))",
+        ]
+        guard kind == .http else { return routes = [] }
+        var refusal = WrittenRoute.status(503, comments: ["Keeps the site from being served without TLS."])
+        let everybody = Expression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
+        refusal.match = Matcher().matches(everybody)?.first ?? Match()
+        // Nobody is asked for a password in plain text.
+        if let key = Repair.guards.first(where: { settings[$0] != nil }) { refusal.settings[key] = "off" }
+        routes.insert(refusal, at: 0)
+    }
+
     /// Files by which clients prove who they are.
     fileprivate var guardingFiles: [String] {
-        let files = routes.flatMap { route in
-            ["basic_auth.users_file", "jwt.jwks_file"].compactMap { route.settings[$0]?.text }
+        let files = ([settings] + routes.map(\.settings)).flatMap { settings in
+            ["basic_auth.users_file", "jwt.jwks_file"].compactMap { settings[$0]?.text }
         }
         return files.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     }

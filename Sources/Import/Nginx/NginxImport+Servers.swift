@@ -182,12 +182,9 @@ extension NginxImport {
         var certificates: [Setting] = []
         let clients = entries.map { verification(of: $0, scope) }
         for entry in entries {
-            let inner = scope.entering(entry.server.block ?? [])
-            let keys = inner.all("ssl_certificate_key")
-            for (index, certificate) in inner.all("ssl_certificate").enumerated() {
-                let key = keys.indices.contains(index) ? keys[index].argument : certificate.argument
-                let pair: Setting = ["certificate": .text(path(certificate.argument)), "key": .text(path(key))]
-                if !certificates.contains(pair) { certificates.append(pair) }
+            for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
+            where !certificates.contains(pair) {
+                certificates.append(pair)
             }
         }
         tls["certificates"] = .list(certificates)
@@ -206,6 +203,15 @@ extension NginxImport {
             }
         }
         return tls
+    }
+
+    /// The certificates of a server, each with its key.
+    func certificates(in scope: NginxScope) -> [Setting] {
+        let keys = scope.all("ssl_certificate_key")
+        return scope.all("ssl_certificate").enumerated().map { index, certificate in
+            let key = keys.indices.contains(index) ? keys[index].argument : certificate.argument
+            return ["certificate": .text(path(certificate.argument)), "key": .text(path(key))]
+        }
     }
 
     /// Paths of files are relative to the first file's folder.

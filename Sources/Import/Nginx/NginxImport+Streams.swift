@@ -34,11 +34,7 @@ extension NginxImport {
             listener.settings["sessions.responses"] = .text(responses.argument)
         }
         listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
-        if listen.isSecure, let certificate = scope.last("ssl_certificate"), let key = scope.last("ssl_certificate_key")
-        {
-            let pair: Setting = ["certificate": .text(path(certificate.argument)), "key": .text(path(key.argument))]
-            listener.settings["tls.certificates"] = [pair]
-        }
+        if listen.isSecure { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
         if listen.isProxied {
             let networks = scope.all("set_real_ip_from").map { Setting.text(Network.written($0.argument)) }
             listener.settings["accept_proxy"] = .list(
