@@ -4,16 +4,23 @@
 usage: import_cases.py serve NAME=PORT...       backends; each tells in its answer what it was asked
        import_cases.py ask FILE OUT PORT [SECURE-PORT]  asks what FILE lists in its first lines, and writes what came to OUT
        import_cases.py compare ORIGINAL APUS     lists where two of these differ, and ends with 1 if they do
+       import_cases.py sign ISSUER JWKS          makes a key, writes its public half to JWKS, and prints a token
 
-A case lists hosts, paths, fields (NAME=VALUE) and addresses of clients, which are combined; or lines that begin with "=", each with
-a request and what has to come of it.
+A case lists hosts, paths, fields (NAME=VALUE, with + for a space) and addresses of clients, which are combined; or lines that begin
+with "=", each with a request and what has to come of it. Each request has a connection of its own. With "ways: kept" they are sent
+over kept connections, too, and with "ways: h2" those without fields by HTTP/2 to the secure port. "named" lists fields of answers
+of which import says that they differ.
 """
 
+import base64
+import gzip
 import http.client
 import http.server
 import itertools
+import io
 import json
 import ssl
+import subprocess
 import sys
 import threading
 from collections import Counter
@@ -26,22 +33,32 @@ OWN_FIELDS = {
     "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-prefix", "x-forwarded-proto", "x-real-ip",
 }  # fmt: skip
 
+# What is sent with a POST to a path that ends in "?upload": more than the small buffers of the cases hold. Other paths may be
+# answered before a body is read, and the answer be lost in a reset.
+BODY = b"0123456789" * 2000
+
 # Fields of error pages, which differ between the programs.
-PAGE_FIELDS = ("cache-control", "content-encoding", "content-type", "etag", "proxy-status", "vary")
+PAGE_FIELDS = ("allow", "cache-control", "content-encoding", "content-type", "etag", "proxy-status", "vary", "www-authenticate")
+
+
+def is_compared(name):
+    """Whether a field counts: import says of Envoy's own ones that they are gone, and an ID is another one each time."""
+    return name not in OWN_FIELDS and not name.startswith("x-envoy-") and name != "x-request-id"
 
 
 class Backend(http.server.BaseHTTPRequestHandler):
     """Returns the request in the answer, with the status and the fields that the query asks for."""
 
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
 
     def answer(self):
-        self.rfile.read(int(self.headers.get("content-length") or 0))
-        fields = {name.lower(): value for name, value in self.headers.items() if name.lower() not in OWN_FIELDS}
-        body = json.dumps({"method": self.command, "path": self.path, "fields": fields}).encode()
+        size = len(self.rfile.read(int(self.headers.get("content-length") or 0)))
+        fields = {name.lower(): value for name, value in self.headers.items() if is_compared(name.lower())}
+        body = json.dumps({"method": self.command, "path": self.path, "fields": fields, "size": size}).encode()
         wanted = parse_qs(urlsplit(self.path).query)
         self.send_response(int(wanted.get("status", ["200"])[0]))
-        for name in ("location", "refresh", "set-cookie"):
+        for name in ("content-type", "location", "refresh", "set-cookie"):
             for value in wanted.get(name, []):
                 self.send_header(name, value)
         for name, value in [("X-Backend", self.server.label), ("X-Powered-By", "check"), ("Content-Length", len(body))]:
@@ -68,7 +85,7 @@ def serve(backends):
 
 def settings(file):
     """Reads the requests that a case lists."""
-    found = {"hosts": [], "paths": [], "fields": [], "clients": [], "=": []}
+    found = {"hosts": [], "paths": [], "fields": [], "clients": [], "ways": [], "named": [], "=": []}
     with open(file, encoding="utf-8") as lines:
         for line in lines:
             key, _, rest = line.removeprefix("# ").partition(" ")
@@ -96,26 +113,59 @@ def plain(name, value):
     return scheme + slashes + host.lower() + slash + path
 
 
-def ask(port, is_secure, names_port, method, host, path, field, client):
-    source = (client, 0)
-    if is_secure:
-        context = ssl._create_unverified_context()  # the certificate is the check's own
-        connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=10, source_address=source, context=context)
-    else:
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10, source_address=source)
-    fields = {"Host": f"{host}:{port}" if names_port else host, "Connection": "close"}
+class Client:
+    """Sends requests to a port in one way: "single", "kept" or "h2"."""
+
+    def __init__(self, port, is_secure, way):
+        self.port, self.is_secure, self.way = port, is_secure, way
+        self.connections = {}
+
+    def send(self, method, path, fields, source):
+        """Returns the status, the fields and the body of the answer."""
+        body = BODY if method == "POST" and path.endswith("?upload") else None
+        if self.way == "h2":
+            return self.send_by_curl(method, path, fields, source, body)
+        connection = self.connections.pop(source, None) or self.connect(source)
+        connection.request(method, path, body, fields if self.way == "kept" else fields | {"Connection": "close"})
+        answer = connection.getresponse()
+        result = answer.status, answer.headers, answer.read()
+        if self.way == "kept":
+            self.connections[source] = connection
+        else:
+            connection.close()
+        return result
+
+    def connect(self, source):
+        if not self.is_secure:
+            return http.client.HTTPConnection("127.0.0.1", self.port, timeout=30, source_address=(source, 0))
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # the certificate is the check's own
+        return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=30, source_address=(source, 0), context=context)
+
+    def send_by_curl(self, method, path, fields, source, body):
+        words = ["curl", "--disable", "--silent", "--show-error", "--include", "--insecure", "--http2", "--path-as-is"]
+        words += ["--noproxy", "*", "--max-time", "30", "--interface", source, "--request", method]
+        words += [word for name, value in fields.items() for word in ("--header", f"{name}: {value}")]
+        words += ["--data-binary", "@-"] if body else []
+        answer = io.BytesIO(subprocess.check_output([*words, f"https://127.0.0.1:{self.port}{path}"], input=body))
+        version, status = answer.readline().split()[:2]
+        if version != b"HTTP/2":
+            sys.exit(f"FAILED {method} {path}: answered by {version.decode()}")
+        return int(status), http.client.parse_headers(answer), answer.read()
+
+
+def ask(client, names_port, method, host, path, field, source):
+    fields = {"Host": f"{host}:{client.port}" if names_port else host}
     if field:
-        fields |= dict([field.split("=", 1)])
-    connection.request(method, path, headers=fields)
-    answer = connection.getresponse()
-    body = answer.read().decode("utf-8", "replace")
-    connection.close()
+        fields |= dict([field.replace("+", " ").split("=", 1)])
+    status, head, body = client.send(method, path, fields, source)
+    body = (gzip.decompress(body) if head["content-encoding"] == "gzip" else body).decode("utf-8", "replace")
     # Redirects to the same host are equal, whether they are written with scheme and host or without.
-    origin = f"{'https' if is_secure else 'http'}://{host}:{port}"
-    fields = [(name.lower(), value.removeprefix(origin)) for name, value in answer.getheaders()]
-    fields = sorted(pair for pair in fields if pair[0] not in OWN_FIELDS)
-    backend = answer.getheader("X-Backend")
-    outcome = {"status": answer.status, "fields": [pair for pair in fields if pair[0] != "x-backend"]}
+    origin = f"{'https' if client.is_secure else 'http'}://{host}:{client.port}"
+    fields = [(name.lower(), value.removeprefix(origin)) for name, value in head.items()]
+    fields = sorted(pair for pair in fields if is_compared(pair[0]))
+    backend = head["x-backend"]
+    outcome = {"status": status, "fields": [pair for pair in fields if pair[0] != "x-backend"]}
     if backend:
         asked = json.loads(body)
         # nginx passes the host on in lower case and without a port.
@@ -123,9 +173,9 @@ def ask(port, is_secure, names_port, method, host, path, field, client):
         outcome |= {"pool": backend.rsplit("-", 1)[0], "asked": asked}
     else:
         # Error pages and redirects differ between the programs, and so do their type and their lifetime in caches.
-        own = () if answer.status < 300 else PAGE_FIELDS
+        own = () if status < 300 else PAGE_FIELDS
         outcome["fields"] = [(name, plain(name, value)) for name, value in outcome["fields"] if name not in own]
-        if answer.status < 300:
+        if status < 300:
             outcome["body"] = body
     return outcome, backend
 
@@ -134,15 +184,20 @@ def run(file, out, ports):
     case, answers, backends = settings(file), {}, Counter()
     # HAProxy compares the Host field including the port, so for HAProxy the names are sent without one.
     names_port = file.endswith(".conf")
-    for (number, port), request in itertools.product(enumerate(ports), list(requests(case))):
-        name = " ".join(filter(None, ["https" if number else "http", *request]))
-        answers[name], backend = ask(int(port), bool(number), names_port, *request)
+    ways = [(number, way) for number in range(len(ports)) for way in ["single", *case["ways"]] if number or way != "h2"]
+    clients = [Client(int(ports[number]), bool(number), way) for number, way in ways]
+    for client, request in itertools.product(clients, list(requests(case))):
+        if client.way == "h2" and request[3]:
+            continue
+        name = " ".join(filter(None, ["https" if client.is_secure else "http", client.way, *request]))
+        answers[name], backend = ask(client, names_port, *request)
+        answers[name]["fields"] = [pair for pair in answers[name]["fields"] if pair[0] not in case["named"]]
         if backend:
             backends[backend] += 1
     failures = 0
     for expected in case["="]:
         method, host, path, status, pool, result = expected.split()
-        answer = answers[f"http {method} {host} {path} 127.0.0.1"]
+        answer = answers[f"http single {method} {host} {path} 127.0.0.1"]
         location = dict(answer["fields"]).get("location")
         came = answer["asked"]["path"] if "asked" in answer else location or answer.get("body") or "-"
         if [str(answer["status"]), answer.get("pool", "-"), came] != [status, pool, result]:
@@ -172,10 +227,26 @@ def compare(original, other):
     return failures
 
 
+def sign(issuer, jwks):
+    def encoded(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+    key = f"{jwks}.key"
+    subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True)
+    modulus = subprocess.check_output(["openssl", "rsa", "-in", key, "-noout", "-modulus"], text=True).partition("=")[2]
+    with open(jwks, "w", encoding="utf-8") as file:
+        json.dump({"keys": [{"kty": "RSA", "alg": "RS256", "n": encoded(bytes.fromhex(modulus)), "e": "AQAB"}]}, file)
+    parts = [{"alg": "RS256", "typ": "JWT"}, {"iss": issuer, "sub": "alice", "exp": 4102444800}]
+    text = ".".join(encoded(json.dumps(part).encode()) for part in parts)
+    print(f"{text}.{encoded(subprocess.check_output(['openssl', 'dgst', '-sha256', '-sign', key], input=text.encode()))}")
+
+
 if __name__ == "__main__":
     command, arguments = sys.argv[1], sys.argv[2:]
     if command == "serve":
         serve(arguments)
+    elif command == "sign":
+        sign(*arguments)
     elif command == "ask":
         sys.exit(run(arguments[0], arguments[1], arguments[2:]) > 0)
     else:

@@ -70,6 +70,18 @@ import Testing
         }
     }
 
+    @Test("a bind keeps its authority for clients and its protocols, and names what else it asks of handshakes")
+    func optionsOfBind() throws {
+        let imported = try haproxy(
+            "listen db\n mode tcp\n bind :81 ssl crt /a.pem verify required ca-verify-file /ca.pem alpn h2,http/1.1\n"
+                + " server a 10.0.0.1:81 ssl verify none ssl-min-ver TLSv1.3",
+            others: ["/a.pem": "", "/ca.pem": ""]
+        )
+        #expect(imported.yaml.contains("client_certificates: {ca: /ca.pem}"), "\(imported.yaml)")
+        #expect(imported.yaml.contains("alpn: [h2, http/1.1]"), "\(imported.yaml)")
+        #expect(imported.remarks.contains("4 changed ssl-min-ver TLSv1.3 of server a"), "\(imported.remarks)")
+    }
+
     private func chains(_ one: String, _ other: String) throws -> Imported {
         let routes =
             "{virtual_hosts: [{domains: ['*'], routes: [{match: {prefix: /}, direct_response: {status: 204}}]}]}"

@@ -48,6 +48,86 @@ import Testing
         )
     }
 
+    private func tokens(_ requirement: String, provider: String = "issuer: a") throws -> Imported {
+        let providers = "{p: {\(provider), local_jwks: {filename: /a.pem}}}"
+        let rules = "[{match: {prefix: /in}, \(requirement)}]"
+        return try imported(filters: "[{name: jwt_authn, typed_config: {providers: \(providers), rules: \(rules)}}]")
+    }
+
+    @Test(
+        "a rule for tokens without a counterpart refuses its requests, and no others",
+        arguments: [
+            ("requires: {requires_all: {requirements: [{provider_name: p}]}}", "issuer: a"),
+            ("requires: {allow_missing: {}}", "issuer: a"), ("requirement_name: gone", "issuer: a"),
+            ("requires: {provider_name: p}", "subjects: {exact: b}"),
+        ]
+    )
+    func otherRequirements(requirement: String, provider: String) throws {
+        let imported = try tokens(requirement, provider: provider)
+        #expect(
+            imported.yaml.contains("- match: {path_regex: \"/in.*\"}\n        respond: {status: 403}"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.yaml.contains("pool: a"), "\(imported.yaml)")
+        #expect(imported.outcome.remarks.first?.kind == .refused)
+    }
+
+    @Test("no client can write the field for the contents of a token")
+    func payload() throws {
+        let yaml = try tokens("requires: {provider_name: p}", provider: "forward_payload_header: x-token").yaml
+        let routes = yaml.split(separator: "\n      - ").filter { $0.contains("pool: a") }
+        #expect(routes.map { $0.contains(#/remove: \[?x-token/#) } == [true, true], "\(yaml)")
+    }
+
+    @Test(
+        "an expression becomes origins where these take no others",
+        arguments: [
+            (
+                #"https?://a\.example(:\d+)?"#,
+                "https://a.example:* https://a.example http://a.example:* http://a.example"
+            ),
+            (#"^https://(a|b)\.example$"#, "https://a.example https://b.example"), (".*", "*"),
+            (#".*\.a\.example"#, "https://*.a.example http://*.a.example"), (#"https://[a-z]+\.a\.example"#, ""),
+            (#"https://.*a\.example"#, ""), (#"https://a\.example.*"#, ""), (#"https://(a\.example"#, ""),
+        ]
+    )
+    func origins(expression: String, origins: String) {
+        #expect(OriginExpression.origins(of: expression).joined(separator: " ") == origins)
+    }
+
+    @Test("a policy for other origins counts only with its filter, and origins that are left out are named")
+    func policy() throws {
+        let host = "domains: ['*'], cors: {allow_origin_string_match: [{suffix: .a.example}, {contains: b}]}"
+        #expect(try !imported(host: host).yaml.contains("cors"))
+        let imported = try imported(host: host, filters: "[{name: envoy.filters.http.cors}]")
+        #expect(imported.yaml.contains(#"origins: ["https://*.a.example", "http://*.a.example"]"#), "\(imported.yaml)")
+        #expect(imported.remarks.map { $0.hasSuffix("missing cors") } == [true])
+    }
+
+    @Test("name servers are carried over")
+    func nameServers() throws {
+        let servers = "dns_resolvers: [{socket_address: {address: 10.0.0.53, port_value: 53}}]"
+        let yaml = try imported(cluster: "name: a\n    dns_refresh_rate: 2s\n    \(servers)").yaml
+        #expect(yaml.contains(#"resolver: {servers: ["10.0.0.53:53"], interval: 2s}"#), "\(yaml)")
+    }
+
+    @Test(
+        "a listener that had no port of TCP gets none",
+        arguments: [("", "bind_to_port: false", "bind_to_port"), (", protocol: UDP", "name: a", "listener for UDP")]
+    )
+    func unbound(socket: String, field: String, named: String) throws {
+        let address = "{socket_address: {address: 0.0.0.0, port_value: 81\(socket)}}"
+        let imported = try Imported("listeners: [{address: \(address), \(field)}]", "envoy.yaml", from: .envoy)
+        #expect(!imported.yaml.contains("0.0.0.0"), "\(imported.yaml)")
+        #expect(imported.remarks == ["1 missing \(named)"])
+    }
+
+    @Test("TLS that some clients needed and a PROXY header are still asked for")
+    func demands() throws {
+        let yaml = try imported(host: "domains: ['*'], require_tls: EXTERNAL_ONLY", chain: "use_proxy_proto: true").yaml
+        #expect(yaml.contains("redirect: {scheme: https}") && yaml.contains("accept_proxy"), "\(yaml)")
+    }
+
     private static func service(_ path: String) -> String {
         let headers =
             "{allowed_upstream_headers: {patterns: [{exact: Authorization}, {exact: X-Team}, {prefix: remote-}]}}"

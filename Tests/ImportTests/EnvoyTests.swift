@@ -79,7 +79,7 @@ import Testing
     @Test("passwords, tokens and what other origins may do are carried over")
     func access() throws {
         let filters = """
-            [{name: envoy.filters.http.basic_auth, typed_config: {users: {inline_string: "bob:{SHA}2kuSN7rMzfGcB2DKt67EqDWQELA="}}}]
+            [{name: cors}, {name: envoy.filters.http.basic_auth, typed_config: {users: {inline_string: "bob:{SHA}2kuSN7rMzfGcB2DKt67EqDWQELA="}}}]
             """
         let cors = "{allow_origin_string_match: [{exact: \"https://app.example\"}], allow_methods: \"GET, PUT\"}"
         let host = "{domains: [\"*\"], cors: \(cors), routes: [{match: {prefix: /}, route: {cluster: a}}]}"
@@ -94,6 +94,8 @@ import Testing
             "envoy.yaml"
         )
         #expect(imported.yaml.contains("basic_auth: {users: {bob: "), "\(imported.yaml)")
-        #expect(imported.yaml.contains("cors: {origins: [\"https://app.example\"], methods: [GET, PUT]}"))
+        #expect(
+            imported.yaml.contains("cors: {origins: [\"https://app.example\"], methods: [GET, PUT], headers: [accept]}")
+        )
     }
 }

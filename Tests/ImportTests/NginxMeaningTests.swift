@@ -53,6 +53,14 @@ import Testing
         #expect(all.first?.requestHeaders.remove == removed, "\(imported.yaml)")
     }
 
+    @Test("times in a log stay seconds")
+    func loggedTimes() throws {
+        let yaml = try nginx(
+            "log_format own '$status $request_time'; access_log /a.log own; server { location / { return 204; } }"
+        ).yaml
+        #expect(yaml.contains("${status} ${total_s}"), "\(yaml)")
+    }
+
     @Test("certificates of gRPC backends are verified as before")
     func callsWithTLS() throws {
         let trusted = "grpc_ssl_verify on; grpc_ssl_trusted_certificate /users; grpc_ssl_name b.example;"

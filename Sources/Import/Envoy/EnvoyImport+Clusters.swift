@@ -56,8 +56,26 @@ extension EnvoyImport {
             pool.settings["slow_start.window"] = window
         }
         readTLS(cluster, &pool)
+        readResolver(of: cluster)
         site.addDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
         site.pools[index] = pool
+    }
+
+    /// Reads which name servers are asked, and how often; a node has one resolver for all pools.
+    func readResolver(of level: Document) {
+        let resolvers =
+            level["typed_dns_resolver_config", "typed_config", "resolvers"]
+            ?? level["dns_resolution_config", "resolvers"] ?? level["dns_resolvers"]
+        let servers = (resolvers?.elements ?? []).compactMap { Self.address($0).map { Setting.text($0.text) } }
+        let values = [
+            ("resolver.servers", servers.isEmpty ? nil : Setting.list(Array(servers.prefix(8)))),
+            ("resolver.interval", level["dns_refresh_rate"]?.duration),
+        ]
+        for case (let key, let value?) in values {
+            if site.settings[key] == nil { site.settings[key] = value }
+            let advice = "\(key) holds for the names of all pools, and has the first value of the file"
+            remarks.add(.changed, "name servers", at: place(level.line), advice)
+        }
     }
 
     private func speaksHTTP2(_ cluster: Document) -> Bool {
@@ -138,7 +156,7 @@ extension EnvoyImport {
     // MARK: TLS
 
     private func readTLS(_ cluster: Document, _ pool: inout Site.Pool) {
-        guard let context = cluster["transport_socket", "typed_config"] ?? cluster["tls_context"] else { return }
+        guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()
         // Without authorities Envoy verifies no certificate.

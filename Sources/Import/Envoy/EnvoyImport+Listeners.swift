@@ -9,6 +9,15 @@ extension EnvoyImport {
             return
         }
         var comments = account(document, "listener")
+        let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
+        if isUDP {
+            let advice = "it is left out: write one with protocol: udp, or let clients of HTTP/3 speak HTTP/2"
+            comments.append(remarks.add(.missing, "listener for UDP", at: place(document.line), advice))
+        }
+        guard !isUDP, document["bind_to_port"]?.text != "false" else {
+            site.hasListeners = true
+            return site.comments += comments
+        }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
         var listener = Site.Listener(name: Naming.free(name, taken: site.listeners.map(\.name)), address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
@@ -49,9 +58,7 @@ extension EnvoyImport {
                 }
             }
         }
-        if (document["listener_filters"]?.elements ?? []).contains(where: {
-            $0["name"]?.text?.hasSuffix("proxy_protocol") ?? false
-        }) {
+        if Self.expectsProxyHeader(document, chains) {
             listener.settings["accept_proxy"] = [
                 "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7",
             ]
@@ -62,6 +69,12 @@ extension EnvoyImport {
         let facts = Expression.Facts(isSecure: isSecure, port: address.port)
         listener.routes = Assembly(facts: facts, kind: listener.kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
+    }
+
+    private static func expectsProxyHeader(_ listener: Document, _ chains: [Document]) -> Bool {
+        let filters = listener["listener_filters"]?.elements ?? []
+        return filters.contains { $0["name"]?.text?.hasSuffix("proxy_protocol") ?? false }
+            || chains.contains { $0["use_proxy_proto"]?.isTrue ?? false }
     }
 
     /// Other conditions on connections than the names that clients ask for.
@@ -97,8 +110,9 @@ extension EnvoyImport {
 
     /// Reads the certificates of a filter chain; returns whether its clients speak TLS.
     private func readTLS(_ chain: Document, _ listener: inout Site.Listener) -> Bool {
-        guard let context = chain["transport_socket", "typed_config"] ?? chain["tls_context"] else { return false }
+        guard let context = chain.tlsContext else { return false }
         let common = context["common_tls_context"]
+        listener.settings["tls.certificates"] = listener.settings["tls.certificates"] ?? []
         let named = (common?["tls_certificate_sds_secret_configs"]?.elements ?? []).map { secret in
             secrets[secret["name"]?.text ?? ""]?["tls_certificate"] ?? secret
         }
@@ -189,6 +203,7 @@ extension EnvoyImport {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
         var steps: [Step] = []
+        (tokens, hasCORS) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.filter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
         listener.comments += account(routes, "route_config")
@@ -222,6 +237,7 @@ extension EnvoyImport {
             if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
                 return proof(name, filter, config, &listener)
             }
+            if name == "cors" { hasCORS = true }
             if ["compressor", "gzip"].contains(name) { listener.settings["compression"] = "true" }
             if name == "health_check", let path = config?["headers"]?.elements.first.flatMap(Self.wanted)?.first,
                 path.kind == .exact

@@ -18,7 +18,10 @@ extension EnvoyImport {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             let isAny = domains.isEmpty || domains.contains("*")
             var steps: [Step] = []
-            if host["require_tls"]?.text == "ALL" {
+            if let required = host["require_tls"], required.text != "NONE" {
+                if required.text != "ALL" {
+                    remarks.add(.changed, "require_tls", at: place(required.line), "internal clients need TLS, too")
+                }
                 var route = WrittenRoute(target: Settings())
                 route.target["redirect.scheme"] = "https"
                 steps.append(.route(.not(.secure), route))
@@ -61,7 +64,7 @@ extension EnvoyImport {
             route.target["respond.headers"] = nil
         }
         if isOpen([document, host], listener) { route.settings["basic_auth"] = "off" }
-        if route.isForwarded {
+        if route.isForwarded, hasCORS {
             let ofAction = document["route", "cors"]
             let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filter("cors") }.first
             route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(cors)
@@ -75,16 +78,16 @@ extension EnvoyImport {
             let comment = remarks.add(.unserved, "match", at: place(document.line), advice)
             return .route(when, .unserved(comment))
         }
-        return .route(when, route)
+        return asking(route, when: when, levels: [document, host, config])
     }
 
-    /// Names what a host or a route says to filters, but for CORS and for guards that it switches off.
+    /// Names what a host or a route says to filters, but for CORS, tokens and guards that it switches off.
     private func tellFilters(of level: Document) {
         for entry in level["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
             let isOff =
-                ["basic_auth", "ext_authz", "jwt_authn"].contains(name) && entry.document["disabled"]?.isTrue == true
-            guard name != "cors", !isOff else { continue }
+                ["basic_auth", "ext_authz"].contains(name) && entry.document["disabled"]?.isTrue == true
+            guard name != "cors", name != "jwt_authn", !isOff else { continue }
             remarks.add(
                 .missing,
                 entry.key,
@@ -96,7 +99,8 @@ extension EnvoyImport {
 
     // MARK: Conditions
 
-    private func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
+    /// The requests that a `match` is for; `endsAnywhere`: whether a prefix may end within a segment.
+    func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [Expression] = []

@@ -11,6 +11,10 @@ extension Document {
     func filter(_ name: String) -> Document? {
         entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
     }
+    /// The settings for TLS of a chain of filters or of a cluster, by any of their names.
+    var tlsContext: Document? {
+        self["transport_socket", "typed_config"] ?? self["tls_context"] ?? self["hidden_envoy_deprecated_tls_context"]
+    }
     /// Whether it is `true`.
     var isTrue: Bool { text == "true" }
     /// A cluster with the health check that stands beside it: text that was copied from a page may have lost its indentation.
@@ -57,6 +61,10 @@ final class EnvoyImport {
     private(set) var secrets: [String: Document] = [:]
     /// How long a request may be silent where its route does not say so.
     var streamTime: Setting?
+    /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
+    var tokens: Document?
+    /// Whether these routes have the filter without which Envoy looks at no policy for other origins.
+    var hasCORS = false
     /// The `hash_key` that the routes to a cluster ask for, by the name of its pool.
     var hashKeys: [String: Setting] = [:]
 
@@ -98,6 +106,7 @@ final class EnvoyImport {
             return readCluster(document.withIndentedCheck)
         }
         site.comments += account(document, "bootstrap")
+        readResolver(of: document)
         let resources = document["static_resources"] ?? document
         for secret in resources["secrets"]?.elements ?? [] { secrets[secret["name"]?.text ?? ""] = secret }
         for cluster in resources["clusters"]?.elements ?? [] { readCluster(cluster) }

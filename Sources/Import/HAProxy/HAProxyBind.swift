@@ -25,7 +25,7 @@ struct HAProxyBind {
             } else {
                 flags.insert(word)
             }
-            switch option?.rule {
+            switch option?.rule.chosen(for: options[word]?.suffix(1).map { $0 } ?? []) {
             case .structure, .unneeded: break
             case let rule: unknown.append((word, rule))
             }

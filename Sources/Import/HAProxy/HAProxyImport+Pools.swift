@@ -34,10 +34,11 @@ extension HAProxyImport {
         for server in servers {
             let isNamed = names.count { $0 == server.name } == 1
             backends.append(server.setting(isNamed: isNamed))
-            for (option, advice) in server.unknown {
-                let text = "\(option) of server \(server.name)"
-                pool.comments.append(remarks.add(.missing, text, at: server.line.place, advice ?? "has no counterpart"))
-            }
+            pool.comments += remarks.add(
+                server.unknown.compactMap {
+                    Rule.remark($0.rule, "\($0.option) of server \(server.name)", [], at: server.line.place)
+                }
+            )
         }
         for template in section.all("server-template") where template.arguments.count > 2 {
             let address = template.arguments[2]

@@ -9,8 +9,8 @@ struct HAProxyServer {
     private(set) var options: [String: String] = [:]
     /// Options that have none.
     private(set) var flags: Set<String> = []
-    /// Options that are not carried over, with what to do instead.
-    private(set) var unknown: [(option: String, advice: String?)] = []
+    /// Options that are not carried over, or with a difference.
+    private(set) var unknown: [(option: String, rule: Rule?)] = []
     /// The tier of a backup, from 1; lower tiers serve first.
     var tier = 1
 
@@ -63,7 +63,10 @@ struct HAProxyServer {
             } else {
                 flags.insert(word)
             }
-            if case .missing(let advice) = option.rule { unknown.append((text, advice)) }
+            switch option.rule.chosen(for: options[word].map { [$0] } ?? []) {
+            case .structure, .unneeded: break
+            case let rule: unknown.append((text, rule))
+            }
         }
     }
 

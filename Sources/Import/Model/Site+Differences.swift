@@ -43,6 +43,11 @@ extension Site {
                     + "Vary by itself; what it compresses gets another ETag."
             ),
             (mayBeEmpty, "A field whose value comes out empty is sent empty."),
+            (
+                has("cors"),
+                "With cors, answers have Vary: Origin, backends' own Access-Control fields are left out, and Apus answers "
+                    + "all that browsers ask first by OPTIONS."
+            ),
             (has("request_id"), "Clients get X-Request-ID, too."),
             (
                 pools.contains { $0.settings["sticky.cookie"] != nil },

@@ -172,7 +172,8 @@ final class NginxImport {
                 "a path that ends in / gets its index page also where try_files has no $uri/",
                 "the redirect to a folder names no host",
                 "files have today's types, such as text/javascript",
-                "parts of files have Accept-Ranges", "other methods than GET and HEAD get 405 for missing files, too",
+                "parts of files have Accept-Ranges", "a 412 has Last-Modified",
+                "other methods than GET and HEAD get 405 for missing files, too",
             ]
             if !http.flatMap(\.flat).contains(where: { $0.name == "if_modified_since" }) {
                 all.append("copies of files that claim a later time than the file are current")

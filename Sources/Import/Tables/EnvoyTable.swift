@@ -3,7 +3,7 @@ enum EnvoyTable {
     /// The rule for a field of a message; nil for one that is not known.
     static func rule(for field: String, of message: String) -> Rule? {
         if structure[message]?.contains(field) ?? false { return .structure }
-        return missing["\(message).\(field)"] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
+        return different["\(message).\(field)"] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
     }
 
     private static let own = "Apus chooses this itself"
@@ -12,12 +12,19 @@ enum EnvoyTable {
 
     /// Fields that are read, by their message.
     private static let structure: [String: Set<String>] = [
-        "bootstrap": ["static_resources", "listeners", "clusters"],
+        "bootstrap": [
+            "static_resources", "listeners", "clusters", "dns_resolution_config", "typed_dns_resolver_config",
+        ],
+        "provider": [
+            "issuer", "audiences", "remote_jwks", "local_jwks", "forward", "from_params", "from_cookies",
+            "claim_to_headers", "clock_skew_seconds",
+        ],
         "listener": [
             "name", "address", "filter_chains", "listener_filters", "default_filter_chain", "udp_listener_config",
         ],
         "filter_chain": [
             "filters", "filter_chain_match", "transport_socket", "tls_context", "name", "use_proxy_proto",
+            "hidden_envoy_deprecated_tls_context",
         ],
         "http_connection_manager": [
             "route_config", "http_filters", "access_log", "common_http_protocol_options", "stream_idle_timeout",
@@ -52,48 +59,36 @@ enum EnvoyTable {
             "https_redirect", "scheme_redirect", "host_redirect", "port_redirect", "path_redirect", "prefix_rewrite",
             "response_code", "strip_query",
         ],
-        "tcp_proxy": ["cluster", "weighted_clusters", "idle_timeout", "max_connect_attempts"],
+        "tcp_proxy": ["cluster", "weighted_clusters", "idle_timeout"],
         "cluster": [
             "name", "type", "connect_timeout", "lb_policy", "load_assignment", "hosts", "health_checks",
             "outlier_detection",
             "circuit_breakers", "transport_socket", "tls_context", "http2_protocol_options",
             "typed_extension_protocol_options",
-            "common_lb_config", "common_http_protocol_options", "upstream_connection_options", "slow_start_config",
+            "common_lb_config", "common_http_protocol_options", "slow_start_config",
+            "hidden_envoy_deprecated_tls_context", "dns_resolvers", "dns_resolution_config",
+            "typed_dns_resolver_config",
+            "dns_refresh_rate",
         ],
     ]
 
     /// Fields for something that Apus does by itself or does not need.
     static let unneeded: Set<String> = [
-        "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "codec_type",
-        "preserve_external_request_id",
-        "server_header_transformation", "http_protocol_options", "http2_protocol_options", "http3_protocol_options",
-        "skip_xff_append", "internal_address_config", "always_set_request_id_in_response",
-        "per_connection_buffer_limit_bytes",
-        "traffic_direction",
-        "reuse_port", "enable_reuse_port", "bind_to_port", "socket_options", "dns_lookup_family", "dns_refresh_rate",
-        "dns_failure_refresh_rate",
-        "respect_dns_ttl", "dns_resolvers", "use_tcp_for_dns_lookups", "dns_resolution_config",
-        "typed_dns_resolver_config",
-        "validate_clusters", "include_request_attempt_count", "include_attempt_count_in_response",
-        "include_vh_rate_limits",
-        "decorator", "metadata", "priority", "overload_manager", "alt_stat_name",
-        "drain_timeout", "delayed_close_timeout", "max_requests_per_connection", "protocol_selection",
-        "ring_hash_lb_config",
+        "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "alt_stat_name",
+        "flags_path", "watchdog", "watchdogs", "default_regex_engine", "codec_type", "http2_protocol_options",
+        "http3_protocol_options", "internal_address_config", "always_set_request_id_in_response", "drain_timeout",
+        "delayed_close_timeout", "proxy_100_continue", "per_connection_buffer_limit_bytes", "traffic_direction",
+        "reuse_port", "enable_reuse_port", "socket_options", "tcp_backlog_size", "validate_clusters",
+        "include_vh_rate_limits", "decorator", "metadata", "priority", "max_requests_per_connection",
+        "dns_failure_refresh_rate", "respect_dns_ttl", "use_tcp_for_dns_lookups", "ring_hash_lb_config",
         "least_request_lb_config", "maglev_lb_config", "wait_for_warm_on_init", "ignore_health_on_host_removal",
-        "cleanup_interval",
-        "respect_expected_rq_timeout", "continue_on_listener_filters_timeout", "listener_filters_timeout",
-        "tcp_backlog_size",
-        "stat_name",
-        "hidden_envoy_deprecated_tls_context",
-        "layered_runtime", "runtime", "flags_path", "watchdog", "watchdogs", "default_regex_engine",
-        "bootstrap_extensions",
-
-        "proxy_100_continue",
+        "cleanup_interval", "upstream_connection_options",
     ]
 
     private static let spans = "write traces.to with the collector's URL"
     private static let duration = "an answer may go on for as long as it is not silent"
 
+    private static let messages = "messages of HTTP/1 are read and written by Apus's own rules"
     private static let port = "backends get the Host field with its port"
     private static let paths =
         "routes compare paths in one form, and backends get slashes and escapes as they were sent"
@@ -104,8 +99,33 @@ enum EnvoyTable {
         .with(["false"], .unneeded("off is what Apus does"), else: .changed(difference))
     }
 
-    /// Fields that are not carried over.
-    private static let missing: [String: Rule] = [
+    private static let attempts = on("nobody is told the number of attempts")
+    private static let runtime = Rule.missing("values at run time count for nothing: all is as the file itself says")
+    private static let hello = Rule.missing("write timeouts.head for the listener")
+
+    /// Fields that are not carried over, or with a difference.
+    static let different: [String: Rule] = [
+        "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
+        "bootstrap.overload_manager": .missing("write node.max_connections"),
+        "listener.bind_to_port": .with(
+            ["false"],
+            .missing("the listener is left out: Apus hands no connection from one listener to another"),
+            else: .unneeded("each listener has its port")
+        ),
+        "listener.listener_filters_timeout": hello, "listener.continue_on_listener_filters_timeout": hello,
+        "http_connection_manager.preserve_external_request_id": on("only trusted_proxies name a request's ID"),
+        "http_connection_manager.skip_xff_append": on("backends are told the client by X-Forwarded-For"),
+        "http_connection_manager.http_protocol_options": .changed(messages),
+        "cluster.http_protocol_options": .changed(messages),
+        "cluster.protocol_selection": .changed(
+            "backends are asked by the pool's protocol, whichever the client speaks"
+        ),
+        "cluster.dns_lookup_family": .changed("the addresses of both families count"),
+        "virtual_host.include_request_attempt_count": attempts,
+        "virtual_host.include_attempt_count_in_response": attempts,
+        "tcp_proxy.max_connect_attempts": .missing("write retries.attempts for the pool"),
+        "provider.from_headers": .changed("tokens count in Authorization, and in no other field"),
+        "provider.forward_payload_header": .missing("backends do not get this field: write jwt.claim_headers"),
         "bootstrap.dynamic_resources": .missing(dynamic), "http_connection_manager.rds": .unserved(dynamic),
         "http_connection_manager.scoped_routes": .unserved(dynamic), "cluster.eds_cluster_config": .missing(dynamic),
         "bootstrap.tracing": .missing(spans), "http_connection_manager.tracing": .missing(spans),
@@ -148,7 +168,7 @@ enum EnvoyTable {
         "ratelimit": .missing("write rate_limit"), "fault": .missing("Apus makes no faults"),
         "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("write mirror for the routes"),
         "grpc_stats": .unneeded("metrics count calls, too"),
-        "grpc_http1_bridge": .unneeded("backends may speak either"),
+        "grpc_http1_bridge": .missing("let clients speak gRPC by HTTP/2"),
         "original_src": .missing("write send_proxy for the pool"),
         "rbac": .refused("write its rules as routes with match.client and respond"),
         "oauth2": .refused("write forward_auth with a service such as oauth2-proxy"),

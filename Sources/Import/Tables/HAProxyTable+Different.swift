@@ -9,6 +9,20 @@ extension HAProxyTable {
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
     private static let names = "name the backends in a pool; names are looked up again"
 
+    private static let environment = "give Apus the variables that the new file names by ${env:…}"
+    private static let packets = "Apus marks no packets"
+    private static let head = "a head may have 32KiB: write limits.header_size for the listener"
+    private static let fieldNames = "the capitals in names of fields are not adjusted"
+    static let socketFile =
+        "who may connect to a Unix socket is up to its file: set its owner and mode by a socket unit"
+    static let mozilla = "Mozilla's intermediate settings hold; write tls.ciphers and tls.minimum_version for others"
+
+    /// The rule for options of TLS: those that ask for no more than TLS 1.2 need nothing, and neither do some others.
+    private static func versions(besides: Set<String>) -> Rule {
+        let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
+        return .by { $0.allSatisfy(usual.contains) ? .unneeded("clients speak TLS 1.2 or 1.3") : .changed(mozilla) }
+    }
+
     private static let connect = Rule.by { words in
         let advice = "checks connect as requests do"
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
@@ -74,14 +88,49 @@ extension HAProxyTable {
         "reqdeny": .refused("write a route with respond"), "reqideny": .refused("write a route with respond"),
         "reqtarpit": .refused("write a route with respond"), "reqitarpit": .refused("write a route with respond"),
         "reqallow": .missing("write a route"), "reqpass": .missing("write a route"),
+        "setenv": .missing(environment), "presetenv": .missing(environment), "resetenv": .missing(environment),
+        "unsetenv": .missing(environment),
+        "default-path": .missing("write the paths of files in full, and import again"),
+        "unix-bind": .missing(socketFile), "dispatch-timeout": .missing("write timeouts.connect for the pool"),
+        "harden.reject-privileged-ports.tcp": .missing("clients may come from any port"),
+        "hash-balance-factor": .with(
+            ["0"],
+            .unneeded("0 is no bound"),
+            else: .changed("a key stays with its backend, however busy that is")
+        ),
+        "http-request set-tos": .missing(packets), "http-request set-mark": .missing(packets),
+        "http-response set-tos": .missing(packets), "http-response set-mark": .missing(packets),
+        "option prefer-last-server": .changed("each request is balanced by itself; write sticky for the pool"),
+        "option http-tunnel": .changed("routes are for all requests of a connection, not only for its first"),
+        "option disable-h2-upgrade": .changed("clients may speak HTTP/2"),
+        "timeout tarpit": .changed("clients are refused at once"),
+        "timeout client-hs": .missing("write tls.handshakes.timeout"),
+        "http-check send-state": .missing("checks have no field X-Haproxy-Server-State"),
+        "option persist": .changed("clients of a backend that is down go to another one"),
+        "persist": .missing("cookies of RDP are not read: write sticky"),
+        "http-request disable-l7-retry": .missing("write retries: off for the routes"),
+        "option originalto": .missing("backends get no X-Original-To but a client's own: write request_headers"),
+        "http-request normalize-uri": .changed(
+            "routes compare paths in one form, and backends get escapes as they came"
+        ),
+        "http-request wait-for-body": .missing("write request_buffering: true for the pool"),
+        "http-response wait-for-body": .changed("answers go on as they come"),
+        "compression offload": .changed("backends get Accept-Encoding, and what they compress goes on as it is"),
+        "compression direction": .changed("only answers are compressed"),
+        "tune.bufsize": .missing(head), "tune.http.maxhdr": .missing(head),
+        "ssl-server-verify": .structure, "ssl-dh-param-file": .unneeded("keys are agreed on by elliptic curves"),
+        "ssl-default-bind-options": versions(besides: ["TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers"]
+        ),
+        "ssl-default-server-options": versions(besides: []),
+        "issuers-chain-path": .missing("clients get what is in a certificate's file: write its chain there"),
         "program": .missing("let systemd run it"), "tcp-response content": .missing(bodies),
     ]
 
     /// Rules for all keywords that begin in the same way.
     static let families: [(String, Rule)] = [
         ("tune.", .unneeded("buffers and tables grow as they are needed")),
-        ("ssl-", .unneeded("handshakes are as Mozilla recommends them")),
-        ("issuers-chain-path", .unneeded("certificates are files with their chains")),
+        ("ssl-load-", .missing("name files that have a certificate with its chain and its key")),
+        ("ssl-", .changed(mozilla)),
         ("profiling", .unneeded("it only measures")), ("httpclient.", .unneeded("no code asks for anything")),
         ("http-request lua.", .refused(code)), ("http-response lua.", .missing(code)),
         ("http-request sc-", .unneeded("what clients are counted for is carried over where a rule looks at it")),
@@ -90,11 +139,11 @@ extension HAProxyTable {
         ("http-request add-acl", .missing(code)), ("http-request del-acl", .missing(code)),
         ("http-response set-map", .missing(code)), ("http-response add-acl", .missing(code)),
         ("http-response del-acl", .missing(code)), ("http-response del-map", .missing(code)),
-        ("h1-", .unneeded("names of fields go on as they came")),
-        ("option h1-", .unneeded("names of fields go on as they came")),
-        ("no ", .unneeded("it is off")), ("maxconnrate", .missing("write rate_limit for the listener")),
+        ("h1-case", .missing(fieldNames)), ("option h1-case", .missing(fieldNames)),
+        ("h1-", .changed("messages are read by Apus's own rules")),
+        ("maxconnrate", .missing("write rate_limit for the listener")),
         ("maxsess", .missing("write rate_limit for the listener")),
-        ("maxssl", .unneeded("connections are limited together")),
+        ("maxssl", .missing("write max_connections and tls.handshakes for the listener")),
         ("maxpipes", .unneeded("nothing is spliced")), ("maxcomp", .unneeded("compression has limits of its own")),
         ("maxzlib", .unneeded("compression has limits of its own")),
     ]

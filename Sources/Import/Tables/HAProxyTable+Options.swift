@@ -8,6 +8,11 @@ extension HAProxyTable {
         var rule: Rule
     }
 
+    private static let own = "Apus chooses this itself"
+    private static let sessions = "handshakes are as Mozilla recommends them, and sessions are resumed"
+    private static let header = "the PROXY header has what send_proxy: v2 writes, and no more"
+    private static let offered = "clients of a listener for requests may speak HTTP/2 and HTTP/1.1"
+
     /// Those of `server` and `default-server`.
     static let server = options(
         [
@@ -16,29 +21,35 @@ extension HAProxyTable {
                 "verify ca-file crt sni verifyhost alpn proto on-marked-down observe error-limit resolvers", true,
                 .structure
             ),
-            ("check ssl send-proxy send-proxy-v2 send-proxy-v2-ssl send-proxy-v2-ssl-cn check-ssl", false, .structure),
+            ("check ssl send-proxy send-proxy-v2 check-ssl", false, .structure),
+            ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(header)),
             ("check-send-proxy", false, .unneeded("checks begin as other connections do")),
             ("fastinter downinter addr", true, .structure),
+            ("check-sni check-alpn check-proto", true, .changed("checks connect as requests do")),
+            ("ssl-min-ver", true, .with(["TLSv1.2"], .unneeded(sessions), else: .changed(mozilla))),
+            ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(mozilla)),
             (
-                "check-sni check-alpn check-proto npn ssl-min-ver ssl-max-ver curves sigalgs client-sigalgs", true,
-                .unneeded("handshakes are as Mozilla recommends them")
-            ),
-            ("ciphers ciphersuites", true, .unneeded("handshakes are as Mozilla recommends them")),
-            (
-                "force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 ssl-reuse tls-tickets allow-0rtt no-ssl-reuse "
-                    + "no-sslv3 no-tlsv10 no-tlsv11 no-tlsv12 no-tlsv13 no-tls-tickets renegotiate no-renegotiate",
+                "force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 no-tlsv12 no-tlsv13 renegotiate",
                 false,
-                .unneeded("handshakes are as Mozilla recommends them")
+                .changed(mozilla)
             ),
             (
-                "id init-addr init-state resolve-prefer resolve-net resolve-opts log-proto log-bufsize max-reuse "
-                    + "pool-max-conn pool-purge-delay pool-low-conn pool-conn-name check-pool-conn-name tcp-ut shard hash-key ws "
-                    + "idle-ping guid proxy-v2-options set-proxy-v2-tlv-fmt cc", true,
-                .unneeded("Apus chooses this itself")
+                "ssl-reuse tls-tickets allow-0rtt no-ssl-reuse no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets no-renegotiate",
+                false, .unneeded(sessions)
             ),
             (
-                "enabled stick non-stick tfo check-reuse-pool strict-maxconn", false,
-                .unneeded("Apus chooses this itself")
+                "id init-addr log-proto log-bufsize max-reuse pool-max-conn pool-purge-delay pool-low-conn "
+                    + "pool-conn-name check-pool-conn-name tcp-ut shard ws idle-ping guid cc", true, .unneeded(own)
+            ),
+            ("enabled stick tfo check-reuse-pool", false, .unneeded(own)),
+            ("resolve-prefer resolve-net resolve-opts", true, .changed("all addresses of a name are backends")),
+            ("init-state", true, .changed("the first check decides")),
+            ("hash-key", true, .changed("keys are spread over the backends in Apus's own way")),
+            ("non-stick", false, .changed("clients stay with this backend as with the others")),
+            ("strict-maxconn", false, .changed("max_connections counts no idle connections")),
+            (
+                "proxy-v2-options set-proxy-v2-tlv-fmt", true,
+                .missing(header)
             ),
             ("minconn maxqueue", true, .missing("write max_connections and queue.limit")),
             ("on-error on-marked-up", true, .missing("checks and passive_health decide")),
@@ -59,21 +70,25 @@ extension HAProxyTable {
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .structure),
             ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12", false, .structure),
+            ("ca-verify-file", true, .changed("clients' certificates are verified by ca-file, or else by this file")),
+            ("alpn", true, .with(["h2,http/1.1"], .unneeded(offered), else: .changed(offered))),
+            ("no-alpn", false, .changed(offered)), ("npn proto", true, .changed(offered)),
+            ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(mozilla)),
+            ("force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-tlsv13", false, .changed(mozilla)),
+            ("ocsp-update", true, .missing("handshakes have no answer of an OCSP responder")),
+            ("tls-ticket-keys", true, .unneeded(sessions)),
             (
-                "alpn npn ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs tls-ticket-keys ca-verify-file "
-                    + "ocsp-update", true, .unneeded("handshakes are as Mozilla recommends them")
+                "allow-0rtt no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets prefer-client-ciphers no-ca-names no-strict-sni ktls",
+                false, .unneeded(sessions)
             ),
             (
-                "allow-0rtt force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-sslv3 no-tlsv10 no-tlsv11 no-tlsv13 "
-                    + "no-tls-tickets prefer-client-ciphers no-ca-names no-alpn no-strict-sni ktls", false,
-                .unneeded("handshakes are as Mozilla recommends them")
+                "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards guid guid-prefix cc "
+                    + "idle-ping label quic-cc-algo quic-socket", true, .unneeded(own)
             ),
-            (
-                "name process thread backlog id level mss nice proto severity-output tcp-ut expose-fd shards guid guid-prefix cc "
-                    + "idle-ping gid group uid user mode label tcp-md5sig quic-cc-algo quic-socket", true,
-                .unneeded("Apus chooses this itself")
-            ),
-            ("tfo defer-accept v4v6 v6only quic-force-retry", false, .unneeded("Apus chooses this itself")),
+            ("tfo defer-accept v4v6 quic-force-retry", false, .unneeded(own)),
+            ("v6only", false, .changed("[::] takes clients of IPv4, too")),
+            ("gid group uid user mode", true, .missing(socketFile)),
+            ("tcp-md5sig", true, .refused("Apus checks no signatures of packets")),
             ("interface namespace", true, .refused("write the address of that interface")),
             (
                 "ca-ignore-err crt-ignore-err", true,

@@ -22,44 +22,41 @@ extension HAProxyTable {
         (
             processes,
             """
-            daemon, user, group, uid, gid, chroot, pidfile, nbproc, nbthread, cpu-map, master-worker, node, description
-            ulimit-n, strict-limits, zero-warning, default-path, localpeer, quiet, debug, set-dumpable, unix-bind, wait
-            external-check, insecure-fork-wanted, insecure-setuid-wanted, limited-quic, presetenv, setenv, resetenv, unsetenv
-            server-state-file, server-state-file-name, server-state-base
-            load-server-state-from-file, grace, thread-groups, thread-group, bind-process
-            busy-polling, noepoll, nokqueue, noevports, nopoll, nosplice, nogetaddrinfo, noreuseport, mworker-max-reloads
-            set-var, set-var-fmt, close-spread-time, expose-experimental-directives, numa-cpu-mapping, no-memory-trimming
-            id, enabled, declare, dispatch-timeout, pp2-never-send-local, harden.reject-privileged-ports.tcp, prealloc-fd
+            daemon, user, group, uid, gid, chroot, pidfile, nbproc, nbthread, cpu-map, master-worker, node
+            description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, debug, set-dumpable
+            external-check, insecure-fork-wanted, insecure-setuid-wanted, limited-quic, server-state-file
+            server-state-file-name, server-state-base, load-server-state-from-file, grace, thread-groups, thread-group
+            bind-process, busy-polling, noepoll, nokqueue, noevports, nopoll, nosplice, nogetaddrinfo, noreuseport
+            mworker-max-reloads, set-var, set-var-fmt, close-spread-time, expose-experimental-directives
+            numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local, prealloc-fd
             """
         ),
-        (memory, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns, hash-balance-factor"),
+        (memory, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
         (
             sending,
             """
-            option splice-auto, option splice-request, option splice-response, option tcp-smart-accept, option nolinger
-            option tcp-smart-connect, option tcpka, option clitcpka, option srvtcpka, option http-no-delay
-            clitcpka-cnt, clitcpka-idle, clitcpka-intvl, srvtcpka-cnt, srvtcpka-idle, srvtcpka-intvl
-            http-request set-nice, http-request set-tos, http-request set-mark, http-response set-nice, http-response set-tos
-            http-response set-mark, tcp-response inspect-delay
+            option splice-auto, option splice-request, option splice-response, option tcp-smart-accept
+            option nolinger, option tcp-smart-connect, option tcpka, option clitcpka, option srvtcpka
+            option http-no-delay, clitcpka-cnt, clitcpka-idle, clitcpka-intvl, srvtcpka-cnt, srvtcpka-idle
+            srvtcpka-intvl, http-request set-nice, http-response set-nice, tcp-response inspect-delay
             """
         ),
         (
             connections,
             """
             option httpclose, option http-server-close, option http-keep-alive, option forceclose
-            option http-tunnel, option http-pretend-keepalive, option idle-close-on-response, option prefer-last-server
-            option http-use-htx, option http-use-proxy-header, option independent-streams, option no-httpclose
-            timeout client-fin, timeout server-fin, timeout tarpit, timeout client-hs, option disable-h2-upgrade
-            option http-ignore-probes
+            option http-pretend-keepalive, option idle-close-on-response, option http-use-htx
+            option http-use-proxy-header, option independent-streams, timeout client-fin
+            timeout server-fin, option http-ignore-probes
             """
         ),
         (
             logging,
             """
-            log-tag, log-send-hostname, log-steps, log-format-sd, option dontlognull
-            option dontlog-normal, option log-health-checks, option log-separate-errors, option logasap, option contstats
-            option socket-stats, option nolog, capture, http-request capture, http-response capture, http-response set-log-level
-            http-request set-log-level, http-after-response capture, option dontlog
+            log-tag, log-send-hostname, log-steps, log-format-sd, option dontlognull, option dontlog-normal
+            option log-health-checks, option log-separate-errors, option logasap, option contstats
+            option socket-stats, capture, http-request capture, http-response capture
+            http-response set-log-level, http-request set-log-level, http-after-response capture
             """
         ),
         (
@@ -67,36 +64,28 @@ extension HAProxyTable {
             """
             http-request sc-inc-gpc, http-request sc-inc-gpc0, http-request sc-inc-gpc1, http-request sc-set-gpt0
             http-response track-sc0, http-response sc-inc-gpc0, http-request unset-var, http-response set-var
-            http-request set-var-fmt, http-response set-var-fmt, http-after-response set-var-fmt, http-response track-sc
-            http-response unset-var, http-after-response set-var, http-after-response unset-var
+            http-request set-var-fmt, http-response set-var-fmt, http-after-response set-var-fmt
+            http-response track-sc, http-response unset-var, http-after-response set-var
+            http-after-response unset-var
             """
         ),
         (
             statistics,
             """
             stats socket, stats timeout, stats hide-version, stats refresh, stats realm, stats auth, stats admin
-            stats show-node, stats show-legends, stats show-desc, stats show-modules, stats maxconn, stats bind-process
-            stats http-request, stats scope
+            stats show-node, stats show-legends, stats show-desc, stats show-modules, stats maxconn
+            stats bind-process, stats http-request, stats scope
             """
         ),
         (
             checks,
             """
-            http-check send-state, http-check comment, tcp-check comment, http-check set-var, tcp-check set-var
-            http-check unset-var, tcp-check unset-var, spread-checks
+            http-check comment, tcp-check comment, http-check set-var, tcp-check set-var, http-check unset-var
+            tcp-check unset-var, spread-checks
             """
         ),
-        (
-            "another backend is asked where one cannot be reached",
-            "option redispatch, redispatch, option persist, persist, http-request disable-l7-retry"
-        ),
-        ("the client is told by X-Forwarded-For in any case", "option originalto"),
-        ("paths are compared in one form", "http-request normalize-uri"),
-        (
-            "bodies are waited for where a route looks at them",
-            "http-request wait-for-body, http-request wait-for-handshake, http-response wait-for-body"
-        ),
-        ("what backends compress goes on as it is", "compression offload, compression direction"),
+        ("another backend is asked where one cannot be reached", "option redispatch, redispatch"),
+        ("no request is read before its handshake is over", "http-request wait-for-handshake"),
         (
             "rules that do nothing are told by apus check",
             "http-request strict-mode, http-response strict-mode, http-after-response strict-mode"

@@ -15,7 +15,8 @@ enum HAProxyTable {
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
-    private static let rules: [String: Rule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
+    /// The rules for keywords by their whole names.
+    static let rules: [String: Rule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
         .merging(different) { $1 }

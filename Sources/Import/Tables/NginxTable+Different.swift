@@ -17,31 +17,28 @@ extension NginxTable {
         "limit_rate": .with(["0"], .unneeded("0 is no limit"), else: .missing(slow)),
         "limit_rate_after": .missing(slow),
         "proxy_limit_rate": .missing(slow), "proxy_download_rate": .missing(slow), "proxy_upload_rate": .missing(slow),
-        "ssl_ciphers": .changed("Mozilla's intermediate settings hold; write tls.ciphers for others"),
+        "ssl_ciphers": .changed(mozilla),
         "ssl_password_file": .missing("write keys without a passphrase to files"),
         "proxy_ssl_password_file": .missing("write keys without a passphrase to files"),
         "grpc_ssl_password_file": .missing("write keys without a passphrase to files"),
         "keyval": .missing("write a map with a file, which is read again when it changes"),
-        "proxy_ssl_ciphers": .changed("Mozilla's intermediate settings hold; write tls.ciphers for others"),
-        "grpc_ssl_ciphers": .changed("Mozilla's intermediate settings hold; write tls.ciphers for others"),
+        "proxy_ssl_ciphers": .changed(mozilla),
+        "grpc_ssl_ciphers": .changed(mozilla),
         "auth_jwt_claim_set": .missing("write claim_headers under jwt"),
         "proxy_ssl_crl": .missing("Apus asks no lists of revoked certificates for backends"),
         "grpc_ssl_crl": .missing("Apus asks no lists of revoked certificates for backends"),
         "proxy_cookie_flags": .missing("write response_rules that replace set-cookie"),
-        "proxy_set_body": .missing(bodies), "proxy_pass_request_body": on2("bodies are passed on"),
+        "proxy_set_body": .missing(bodies), "proxy_pass_request_body": off(.changed("bodies are passed on")),
         "proxy_method": .missing("methods are passed on as they are"),
         "proxy_bind": .missing(address), "grpc_bind": .missing(address),
-        "proxy_ignore_headers": .unneeded("without a cache only X-Accel fields would count"),
-        "grpc_ignore_headers": .unneeded("without a cache only X-Accel fields would count"),
-        "grpc_pass_header": .unneeded("all fields are passed on"),
+        "proxy_ignore_headers": ignored, "grpc_ignore_headers": ignored,
+        "grpc_pass_header": .missing("take the field out of what response_rules remove"),
         "proxy_force_ranges": .missing("backends answer requests for ranges"),
         "mirror_request_body": off(
             .changed("copies have the body; write mirror.body_size: 0B for those without one alone")
         ),
         "merge_slashes": off(.changed("routes take several slashes for one in any case")),
-        "underscores_in_headers": .unneeded(
-            "fields with underscores are passed on, but for twins of those that are set"
-        ),
+        "underscores_in_headers": off(.changed("such fields are passed on, but for twins of those that are set")),
         "ignore_invalid_headers": off(.changed("requests with invalid fields are answered 400")),
         "chunked_transfer_encoding": off(.changed("answers without a length come in chunks")),
         "absolute_redirect": off(.changed("redirects that name no host are as they are written")),
@@ -69,21 +66,64 @@ extension NginxTable {
             else: .changed("clients whose copy is as new as the file, or newer, get 304")
         ),
         "max_ranges": .with(
-            ["0"],
-            .changed("clients may ask for a part of a file"),
-            else: .unneeded("one part is sent")
+            ["1"],
+            .unneeded("one part is sent"),
+            else: .changed("clients may ask for one part of a file, and get all of it for several")
         ),
+        "max_headers": .missing("a head is limited by its size: write limits.header_size"),
+        "proxy_http_version": .with(["1.1"], .unneeded(version), else: .changed(version)),
+        "http2": off(.changed("clients may speak HTTP/2")),
+        "send_timeout": .changed(stalls), "proxy_send_timeout": .changed(stalls), "grpc_send_timeout": .changed(stalls),
+        "proxy_protocol_timeout": .missing("write timeouts.head for the listener"),
+        "ssl_handshake_timeout": .missing("write tls.handshakes.timeout"),
+        "ssl_conf_command": .changed(mozilla), "proxy_ssl_conf_command": .changed(mozilla),
+        "grpc_ssl_conf_command": .changed(mozilla), "ssl_ecdh_curve": .changed(mozilla),
+        "grpc_ssl_protocols": .missing("backends speak TLS 1.2 or 1.3: write tls.minimum_version for the pool"),
+        "ssl_early_data": on(.changed("requests wait for the end of the handshake")),
+        "ssl_stapling": on(.missing("handshakes have no answer of an OCSP responder")),
+        "ssl_verify_depth": .changed(depth), "proxy_ssl_verify_depth": .changed(depth),
+        "grpc_ssl_verify_depth": .changed(depth),
+        "proxy_ssl_server_name": off(.changed(serverName)), "grpc_ssl_server_name": off(.changed(serverName)),
+        "recursive_error_pages": on(.changed("an error page leads to no other one")),
+        "msie_refresh": on(.changed("Internet Explorer gets redirects, too")),
+        "gzip_disable": .with(
+            ["msie6"],
+            .unneeded("it is for browsers that are no longer there"),
+            else: .changed(compressed)
+        ),
+        "gzip_proxied": .with(["any"], .unneeded(compressed), else: .changed(compressed)),
+        "gzip_http_version": .changed(compressed), "gzip_vary": off(.changed("what may be compressed has Vary")),
+        "auth_delay": .missing("refusals are not delayed: write rate_limit against guesses"),
+        "auth_jwt_key_cache": .changed("keys are asked for every five minutes"),
+        "real_ip_recursive": off(.changed("addresses of all trusted proxies are passed over")),
+        "proxy_next_upstream_timeout": retryTime, "grpc_next_upstream_timeout": retryTime,
+        "keyval_zone": .missing("write a map with a file, which is read again when it changes"),
+        "upstream_conf": .missing("the admin API changes backends"),
+        "health_check_timeout": .missing("write health_check.timeout for the pool"),
+        "index_redirect": .missing("index pages are sent without a redirect"),
         "brotli_static": on(.changed("write compressed files that end in .zst or .gz")),
         "flv": .changed(players), "mp4": .changed(players),
         "secure_link": .refused("Apus checks no signed links: let the backend do it"),
         "secure_link_secret": .refused("Apus checks no signed links: let the backend do it"),
     ]
+    private static let version = "backends are asked by HTTP/1.1"
+    private static let stalls = "there is no time for sending alone: timeouts.idle and timeouts.body end what stalls"
+    private static let mozilla = "Mozilla's intermediate settings hold; write tls.ciphers for others"
+    private static let depth = "a chain of certificates counts however long it is"
+    private static let serverName = "backends are told the name that is asked for"
+    private static let compressed = "answers are compressed for all clients that take it"
+    private static let retryTime = Rule.with(
+        ["0"],
+        .unneeded("0 is no limit"),
+        else: .changed("attempts end by their number and by timeouts.response")
+    )
+    private static let ignored = Rule.by { words in
+        words.contains { $0.lowercased() == "x-accel-redirect" }
+            ? .changed("answers with X-Accel-Redirect get 501 where the file has an internal location")
+            : .unneeded("these fields count only for a cache")
+    }
     private static let players = "players get files from their beginning, or the part that Range names"
     private static let filter = "Apus has no such filter: keep nginx with it behind Apus, and lead there"
-
-    private static func on2(_ difference: String) -> Rule {
-        .with(["off"], .changed(difference), else: .unneeded("on is what Apus does"))
-    }
 
     /// Rules for all directives that begin in the same way.
     static let families: [(String, Rule)] = [

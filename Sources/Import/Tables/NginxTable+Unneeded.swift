@@ -23,21 +23,22 @@ extension NginxTable {
         (
             processes,
             """
-            accept_mutex accept_mutex_delay daemon debug_connection debug_points env epoll_events load_module lock_file \
-            master_process multi_accept pcre_jit pid thread_pool timer_resolution use user worker_aio_requests \
-            worker_connections worker_cpu_affinity worker_priority worker_processes worker_rlimit_core \
-            worker_rlimit_nofile working_directory google_perftools_profiles ssl_engine
+            accept_mutex accept_mutex_delay daemon debug_connection debug_points env epoll_events load_module \
+            lock_file master_process multi_accept pcre_jit pid thread_pool timer_resolution use user \
+            worker_aio_requests worker_connections worker_cpu_affinity worker_priority worker_processes \
+            worker_rlimit_core worker_rlimit_nofile working_directory google_perftools_profiles ssl_engine
             """
         ),
         (
             memory,
             """
             client_body_buffer_size client_body_in_file_only client_body_in_single_buffer client_body_temp_path \
-            client_header_buffer_size connection_pool_size fastcgi_temp_path geoip_proxy_recursive grpc_buffer_size \
-            map_hash_bucket_size map_hash_max_size max_headers preread_buffer_size proxy_headers_hash_bucket_size \
-            proxy_headers_hash_max_size proxy_temp_path referer_hash_bucket_size referer_hash_max_size request_pool_size \
-            scgi_temp_path server_names_hash_bucket_size server_names_hash_max_size subrequest_output_buffer_size \
-            types_hash_bucket_size types_hash_max_size uwsgi_temp_path variables_hash_bucket_size variables_hash_max_size
+            client_header_buffer_size connection_pool_size fastcgi_temp_path grpc_buffer_size map_hash_bucket_size \
+            map_hash_max_size preread_buffer_size proxy_headers_hash_bucket_size proxy_headers_hash_max_size \
+            proxy_temp_path referer_hash_bucket_size referer_hash_max_size request_pool_size scgi_temp_path \
+            server_names_hash_bucket_size server_names_hash_max_size subrequest_output_buffer_size \
+            types_hash_bucket_size types_hash_max_size uwsgi_temp_path variables_hash_bucket_size \
+            variables_hash_max_size
             """
         ),
         (
@@ -50,8 +51,8 @@ extension NginxTable {
         (
             sending,
             """
-            aio aio_write directio directio_alignment output_buffers postpone_output postpone_gzipping read_ahead send_lowat \
-            sendfile sendfile_max_chunk tcp_nodelay tcp_nopush proxy_send_lowat proxy_http_version proxy_socket_keepalive \
+            aio aio_write directio directio_alignment output_buffers postpone_output postpone_gzipping read_ahead \
+            send_lowat sendfile sendfile_max_chunk tcp_nodelay tcp_nopush proxy_send_lowat proxy_socket_keepalive \
             grpc_socket_keepalive http2_chunk_size http2_body_preread_size http2_pool_size http2_recv_buffer_size \
             http2_streams_index_size
             """
@@ -60,54 +61,43 @@ extension NginxTable {
             connections,
             """
             keepalive_disable keepalive_requests keepalive_time keepalive_min_timeout lingering_close lingering_time \
-            lingering_timeout reset_timedout_connection send_timeout http2 http2_idle_timeout http2_max_concurrent_pushes \
-            http2_max_concurrent_streams http2_max_field_size http2_max_header_size http2_max_requests http2_recv_timeout \
-            proxy_send_timeout grpc_send_timeout proxy_protocol_timeout
+            lingering_timeout reset_timedout_connection http2_idle_timeout http2_max_concurrent_pushes \
+            http2_max_concurrent_streams http2_max_field_size http2_max_header_size http2_max_requests \
+            http2_recv_timeout
             """
         ),
         (
             logging,
             """
-            session_log session_log_format session_log_zone status_format \
-            limit_conn_log_level limit_req_log_level log_not_found log_subrequest open_log_file_cache rewrite_log \
-            uninitialized_variable_warn
+            session_log session_log_format session_log_zone status_format limit_conn_log_level limit_req_log_level \
+            log_not_found log_subrequest open_log_file_cache rewrite_log uninitialized_variable_warn
             """
         ),
-        (shared, "status_zone zone zone_sync keyval_zone upstream_conf health_check_timeout"),
+        (shared, "status_zone zone_sync"),
         (
             handshakes,
             """
-            ssl_buffer_size ssl_conf_command ssl_dhparam ssl_early_data ssl_ecdh_curve ssl_handshake_timeout ssl_ocsp_cache \
-            ssl_ocsp_responder ssl_prefer_server_ciphers ssl_session_cache ssl_session_ticket_key ssl_session_tickets \
-            ssl_session_timeout ssl_stapling ssl_stapling_file ssl_stapling_responder ssl_stapling_verify ssl_verify_depth \
-            proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify_depth proxy_ssl_conf_command \
-            grpc_ssl_server_name grpc_ssl_session_reuse grpc_ssl_verify_depth grpc_ssl_conf_command grpc_ssl_protocols
+            ssl_buffer_size ssl_dhparam ssl_ocsp_cache ssl_ocsp_responder ssl_prefer_server_ciphers ssl_session_cache \
+            ssl_session_ticket_key ssl_session_tickets ssl_session_timeout ssl_stapling_file ssl_stapling_responder \
+            ssl_stapling_verify proxy_ssl_session_reuse grpc_ssl_session_reuse
             """
         ),
         (
             fileDetails,
             """
-            autoindex_exact_size autoindex_format autoindex_localtime create_full_put_path dav_access flv_buffer_size \
-            index_redirect min_delete_depth mp4_buffer_size mp4_max_buffer_size \
-            mp4_start_key_frame open_file_cache open_file_cache_errors open_file_cache_events open_file_cache_min_uses \
-            open_file_cache_valid recursive_error_pages
+            autoindex_exact_size autoindex_format autoindex_localtime create_full_put_path dav_access \
+            min_delete_depth mp4_buffer_size mp4_max_buffer_size mp4_start_key_frame open_file_cache \
+            open_file_cache_errors open_file_cache_events open_file_cache_min_uses open_file_cache_valid
             """
         ),
         (
             browsers,
             """
-            ancient_browser ancient_browser_value gzip_disable modern_browser modern_browser_value msie_padding msie_refresh \
-            http2_push http2_push_preload
+            ancient_browser ancient_browser_value modern_browser modern_browser_value msie_padding http2_push \
+            http2_push_preload
             """
         ),
-        (
-            "the coding is chosen by what the client takes, and Vary says so",
-            "gzip_buffers gzip_hash gzip_http_version gzip_no_buffer gzip_proxied gzip_vary gzip_window"
-        ),
+        ("it only says how compression does its work", "gzip_buffers gzip_hash gzip_no_buffer gzip_window"),
         ("no answer names the program or its version", "server_tokens"),
-        ("a wrong password is not looked at again for ten seconds", "auth_delay"),
-        ("keys are asked for every five minutes", "auth_jwt_key_cache"),
-        ("addresses of all trusted proxies are passed over", "real_ip_recursive"),
-        ("nothing is slowed down", "proxy_next_upstream_timeout grpc_next_upstream_timeout"),
     ]
 }

@@ -9,7 +9,8 @@ enum NginxTable {
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
-    private static let rules: [String: Rule] =
+    /// The rules for directives by their whole names.
+    static let rules: [String: Rule] =
         Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
@@ -117,7 +118,8 @@ enum NginxTable {
         ),
         "hash": .structure, "sticky": .structure, "include": .structure,
         "queue": .key(.pool, "queue.limit", .number), "ntlm": .unneeded(logins),
-        "resolver": .structure, "resolver_timeout": .structure, "max_fails": .unneeded(connections),
+        "resolver": .structure, "resolver_timeout": .structure,
+        "max_fails": .missing("write it behind each server, and import again"),
         "check": .missing("write a health_check for the pool"),
     ]
 }

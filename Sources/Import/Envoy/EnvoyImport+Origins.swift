@@ -1,0 +1,109 @@
+import ApusConfiguration
+
+// What pages of other origins may do.
+
+extension EnvoyImport {
+    /// The value of `cors` for a policy; nil where none of its origins can be written.
+    func cors(_ policy: Document) -> Setting? {
+        var origins: [String] = []
+        for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
+            let found = self.origins(of: match)
+            if found.isEmpty {
+                remarks.add(.missing, "cors", at: place(match.line), "these origins may do nothing: write cors.origins")
+            }
+            for origin in found where !origins.contains(origin) { origins.append(origin) }
+        }
+        guard !origins.isEmpty else { return nil }
+        var settings = Settings()
+        settings["origins"] = origins.contains("*") ? ["*"] : .list(origins.map { .text($0) })
+        // Without a list Apus allows all, and Envoy what browsers send without asking.
+        let lists = [
+            ("allow_methods", "methods", "GET, HEAD, POST"), ("allow_headers", "headers", "accept"),
+            ("expose_headers", "expose_headers", ""),
+        ]
+        for (key, name, usual) in lists {
+            let values = (policy[key]?.text ?? usual).split { ", ".contains($0) }.map { Setting.text(String($0)) }
+            if !values.isEmpty, values != ["*"] { settings[name] = .list(values) }
+        }
+        if policy["allow_credentials"]?.isTrue ?? policy["allow_credentials", "value"]?.isTrue ?? false {
+            settings["credentials"] = "true"
+        }
+        settings["max_age"] = policy["max_age"]?.text.flatMap(Int.init).map { .text("\(min($0, 604_800))s") }
+        return .mapping(settings)
+    }
+
+    /// The origins that a matcher takes, in Apus's form; none where that form would take others, too.
+    private func origins(of match: Document) -> [String] {
+        if let exact = (match["exact"] ?? match).text { return [exact] }
+        if let prefix = match["prefix"]?.text {
+            // Envoy takes all origins where the text `*` matches.
+            if ["", "*"].contains(prefix) { return ["*"] }
+            return prefix.contains(#/^\w+:\/\/[\w.-]+:$/#) ? [prefix + "*"] : []
+        }
+        if let suffix = match["suffix"]?.text {
+            return suffix.hasPrefix(".") ? ["https://*" + suffix, "http://*" + suffix] : []
+        }
+        guard let expression = match["safe_regex", "regex"]?.text else { return [] }
+        let origins = OriginExpression.origins(of: expression)
+        if !origins.isEmpty, expression.contains(#/[^\\]\.[^*+]/#) {
+            remarks.add(.changed, "cors", at: place(match.line), "a dot in an origin stands for a dot alone")
+        }
+        return origins
+    }
+}
+
+/// Reads regular expressions that stand for a few origins.
+enum OriginExpression {
+    private static let limit = 64
+
+    /// The origins, with `*` for any beginning of the host or for any port; none where they cannot be written so.
+    static func origins(of expression: String) -> [String] {
+        var rest = expression.trimmingPrefix("^")
+        if rest.hasSuffix("$") { rest.removeLast() }
+        guard let texts = choices(&rest), rest.isEmpty else { return [] }
+        // `@` stands for any text, and `#` for any number.
+        if texts.contains("@") || texts.contains("*") { return ["*"] }
+        let origins = texts.flatMap { $0.hasPrefix("@.") ? ["https://" + $0, "http://" + $0] : [$0] }
+        guard origins.allSatisfy({ $0.contains(#/^\w+:\/\/(@\.[\w.-]+(:\d+)?|[\w.-]+(:(\d+|#))?)$/#) }) else {
+            return []
+        }
+        return origins.map { String($0.map { "@#".contains($0) ? "*" : $0 }) }
+    }
+
+    /// The texts of alternatives, up to the end of their group.
+    private static func choices(_ rest: inout Substring) -> [String]? {
+        var done: [String] = []
+        var texts = [""]
+        while let next = rest.first, next != ")" {
+            if next == "|" {
+                rest.removeFirst()
+                (done, texts) = (done + texts, [""])
+                continue
+            }
+            guard var endings = part(&rest) else { return nil }
+            if rest.first == "?" {
+                rest.removeFirst()
+                endings.append("")
+            }
+            texts = texts.flatMap { text in endings.map { text + $0 } }
+            if done.count + texts.count > limit { return nil }
+        }
+        return done + texts
+    }
+
+    /// The texts of one character, one wildcard or one group.
+    private static func part(_ rest: inout Substring) -> [String]? {
+        if let wildcard = rest.prefixMatch(of: #/\.[*+]|(?:\\d|\[0-9\])[*+]/#)?.output {
+            rest = rest[wildcard.endIndex...]
+            return [wildcard.hasPrefix(".") ? "@" : "#"]
+        }
+        if let plain = rest.prefixMatch(of: #/[\w:\/.-]|\\[.\/:*-]/#)?.output {
+            rest = rest[plain.endIndex...]
+            return [String(plain.suffix(1))]
+        }
+        guard let start = rest.prefixMatch(of: #/\((?:\?:)?/#)?.output else { return nil }
+        rest = rest[start.endIndex...]
+        let texts = choices(&rest)
+        return rest.popFirst() == ")" ? texts : nil
+    }
+}
