@@ -25,6 +25,8 @@ services:
   engine:
     <<: *apus
     user: "0:0"
+    # Without capabilities, root too can write only to folders of its own.
+    tmpfs: ["/run/apus:mode=0755"]
     volumes: ["./engine.yaml:/etc/apus/apus.yaml:ro", "/var/run/docker.sock:/run/docker.sock"]
     networks: [engine]
 
