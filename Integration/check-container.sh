@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the container image and runs the site of Packaging/container from it: three nodes behind a front, without root and on a
-# read-only file system, scaled while requests run; then the sites that a node knows by labels alone. Compares the manifests for
-# Kubernetes with its published schemas.
+# read-only file system, scaled while requests run; then the sites that a node knows by labels alone, whose containers are
+# scaled and replaced while requests run. Compares the manifests for Kubernetes with its published schemas.
 #
 #   Integration/check-container.sh
 #
@@ -34,6 +34,7 @@ site() {
 end() {
     local status=$?
     trap - EXIT
+    rm -f "$WORK/loading"
     if [[ -e $SITE/override.yml ]]; then site down --volumes --timeout 5 >>"$WORK/compose.log" 2>&1 || true; fi
     end_containers
     rm -rf "$WORK"
@@ -125,7 +126,7 @@ has_shops() {
 }
 
 check_labels() {
-    local name count served=0 missed=0
+    local name
     site down --volumes --timeout 5 >>"$WORK/compose.log" 2>&1
     write_labelled_sites
     site up --detach >>"$WORK/compose.log" 2>&1 || die "the sites do not start: $(tail -n 5 "$WORK/compose.log")"
@@ -135,14 +136,44 @@ check_labels() {
     done
     expect "no other site is there" test "$(curl --silent --insecure --output /dev/null --write-out '%{http_code}' \
         --connect-to "::$ADDRESS" https://other.localhost/)" = 404
-    for count in 4 1; do
-        site up --detach --scale "shop=$count" >>"$WORK/compose.log" 2>&1 &
-        while kill -0 $! 2>/dev/null; do
-            if is_site_served shop; then served=$((served + 1)); else missed=$((missed + 1)); fi
-        done
-        expect "$count containers of the shop serve" wait_until 30 has_shops "$count"
+    under_load "the shop grows to 4 containers" scale_shop 4
+    under_load "each of them is replaced" replace_shops
+    under_load "it shrinks to 1" scale_shop 1
+}
+
+# Starts or ends containers, and waits until the node uses so many. scale_shop COUNT
+scale_shop() {
+    site up --detach --no-recreate --scale "shop=$1" shop >>"$WORK/compose.log" 2>&1 && wait_until 30 has_shops "$1"
+}
+
+# One after the other, each once its successor serves.
+replace_shops() {
+    local old container
+    mapfile -t old < <(site ps --quiet shop)
+    for container in "${old[@]}"; do
+        scale_shop $((${#old[@]} + 1)) || return
+        docker stop "$container" >/dev/null && docker rm "$container" >/dev/null || return
+        wait_until 30 has_shops "${#old[@]}" || return
     done
-    expect "no request is lost meanwhile ($served served, $missed not)" test "$missed" = 0
+    ((${#old[@]} > 0))
+}
+
+# Runs a command while four clients ask the shop without a pause. under_load TEXT COMMAND...
+under_load() {
+    local client clients=() served missed
+    touch "$WORK/loading"
+    for client in 1 2 3 4; do
+        while [[ -e $WORK/loading ]]; do
+            curl --silent --insecure --max-time 10 --output /dev/null --write-out '%{http_code}\n' \
+                --connect-to "::$ADDRESS" 'https://shop.localhost/?[1-50]' || true
+        done >"$WORK/statuses.$client" &
+        clients+=($!)
+    done
+    expect "$@"
+    rm "$WORK/loading"
+    wait "${clients[@]}"
+    read -r served missed < <(awk '$1 == 200 { ok++ } END { print ok + 0, NR - ok }' "$WORK"/statuses.*)
+    expect "  and no request is lost ($served served, $missed not)" test "$((served > 0 && missed == 0))" = 1
 }
 
 # The schemas are those of the package kubernetes-validate, which has them for each release of Kubernetes.
