@@ -1,3 +1,5 @@
+package import Base
+
 /// How a listener or a route changes answers; a route takes over from its listener what it does not set itself.
 package struct Answers: Sendable, Equatable {
     /// `error_pages`: replace the node's own error texts; for each format the first page that is for the status is used.
@@ -7,9 +9,9 @@ package struct Answers: Sendable, Equatable {
     /// Whether that holds also for what backends wrote for programs: a route's own `intercept_errors` says so, and a listener's does not.
     package var interceptsPrograms = false
     /// `compression`; nil for none.
-    package var compression: Compression?
+    @Boxed package var compression: Compression?
     /// `rewrite_back`; nil, the default, rewrites URIs of the host that only the backend saw.
-    package var rewriteBack: RewriteBack?
+    @Boxed package var rewriteBack: RewriteBack?
 
     /// `response_rules`; nil for none.
     package var rules: [ResponseRule]?

@@ -1,3 +1,5 @@
+package import Base
+
 /// An entry of `pools`: a named set of backends with one algorithm, one health check, one set of limits.
 package struct Pool: Sendable, Equatable {
     /// The key in the file.
@@ -18,11 +20,11 @@ package struct Pool: Sendable, Equatable {
     /// Lists of backends that are kept elsewhere and change by themselves.
     package var sources: [BackendSource] = []
     /// Active health check; nil when none is configured.
-    package var healthCheck: HealthCheck?
+    @Boxed package var healthCheck: HealthCheck?
     /// Passive health; nil when switched off with `passive_health: off`.
     ///
     /// On by default: a backend that fails should not wait for its next check, and a pool may have no check at all.
-    package var passiveHealth: PassiveHealth?
+    @Boxed package var passiveHealth: PassiveHealth?
     /// Idle connections kept for each event loop and backend; 0 closes after each exchange.
     ///
     /// Default 32: nginx's documented start; enough for some thousand requests a second at 10 ms each.
@@ -45,7 +47,7 @@ package struct Pool: Sendable, Equatable {
     /// Off by default: when every backend is unhealthy, a client is better served by an honest 503.
     package var panicThreshold: Int?
     /// What keeps a client at its backend; nil, the default, for nothing.
-    package var sticky: Sticky?
+    @Boxed package var sticky: Sticky?
     /// The version of the PROXY protocol that tells backends the clients' addresses; nil, the default, for none.
     package var sendProxy: SendProxy?
 
@@ -54,7 +56,7 @@ package struct Pool: Sendable, Equatable {
         case v1, v2
     }
     /// How its backends speak TLS; nil, the default, when they do not.
-    package var tls: TLS?
+    @Boxed package var tls: TLS?
     /// Whether its backends speak HTTP/2 (`protocol: h2`): agreed on by ALPN with TLS, by prior knowledge without.
     ///
     /// Default false.
@@ -64,7 +66,7 @@ package struct Pool: Sendable, Equatable {
     /// Default 100: what RFC 9113 section 6.5.2 wants of every server.
     package var concurrentStreams = 100
     /// When requests go to another backend; nil, the default, for ``Retries/defaults`` without a budget.
-    package var retries: Retries?
+    @Boxed package var retries: Retries?
     /// Exchanges in flight at a time with all of its backends together, 1 to 1,000,000; nil, the default, for no limit.
     package var maxConnections: Int?
     /// Whether a request is given up at its backend when its client ends its side of the connection.
@@ -156,7 +158,7 @@ package struct Pool: Sendable, Equatable {
             /// In the SRV records of this name.
             case services(String)
             case file(String)
-            case url(RemoteList)
+            indirect case url(RemoteList)
             /// The source of the pool keeps it up to date, by this name.
             case supplied(String)
         }
@@ -196,6 +198,15 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 5 s.
         package var timeout: Duration
+    }
+}
+
+extension Pool {
+    /// Whether nothing but the backends differs.
+    package func isSame(as other: Pool) -> Bool {
+        var other = other
+        (other.backends, other.sources) = (self.backends, self.sources)
+        return self == other
     }
 }
 

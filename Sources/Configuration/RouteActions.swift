@@ -1,5 +1,7 @@
 // What a route does with the requests that match it, beyond naming a pool.
 
+package import Base
+
 extension Route {
     /// Where requests of a route go.
     package enum Target: Sendable, Equatable {
@@ -12,7 +14,7 @@ extension Route {
         ///
         /// `pools`: The names of all pools, by their indices in ``Configuration/pools``.
         case named(String, pools: [String])
-        case redirect(Redirect)
+        indirect case redirect(Redirect)
         case respond(FixedAnswer)
     }
 
@@ -26,7 +28,7 @@ extension Route {
         package var weight: Int
     }
 
-    package enum PathChange: Sendable, Equatable {
+    package enum PathChange: Sendable, Hashable {
         /// `path`: another path.
         case whole(String)
         /// `path_prefix`: what stands in the place of the prefix that the route matched; never ends in `/`, but for `/`.
@@ -34,7 +36,7 @@ extension Route {
     }
 
     /// `query` of a rewrite or a redirect: another query.
-    package enum QueryChange: Sendable, Equatable {
+    package enum QueryChange: Sendable, Hashable {
         /// A text: the whole query without its `?`; empty for none.
         case whole(String)
         /// `set` and `remove`: parameters that replace all of the same name, and those that go; the others stay as they were sent.
@@ -50,13 +52,13 @@ extension Route {
     }
 
     /// A parameter of a query, without escapes.
-    package struct Parameter: Sendable, Equatable {
+    package struct Parameter: Sendable, Hashable {
         package var name: String
         package var value: String
     }
 
     /// The `rewrite` of a route: what the backend sees instead of what the client asked for.
-    package struct Rewrite: Sendable, Equatable {
+    package struct Rewrite: Sendable, Hashable {
         package var path: PathChange?
         /// Nil keeps the client's.
         package var query: QueryChange?
@@ -92,14 +94,14 @@ extension Route {
     }
 
     /// A header field as it is written.
-    package struct HeaderLine: Sendable, Equatable {
+    package struct HeaderLine: Sendable, Hashable {
         package var name: String
         /// Visible ASCII and spaces within.
         package var value: String
     }
 
     /// `request_headers` and `response_headers`: first fields are removed, then set, then added.
-    package struct HeaderChanges: Sendable, Equatable {
+    package struct HeaderChanges: Sendable, Hashable {
         /// Replace all fields with the same names.
         package var set: [HeaderLine] = []
         /// Are appended after the existing fields.
@@ -127,23 +129,23 @@ extension Route {
     /// The `timeouts` of a route, each in place of the pool's or the listener's; nil keeps that.
     package struct Timeouts: Sendable, Equatable {
         /// Replaces the pool's response timeout.
-        package var response: Duration?
+        @Boxed package var response: Duration?
         /// Replaces the pool's idle timeout.
-        package var idle: Duration?
+        @Boxed package var idle: Duration?
         /// Replaces the listener's body timeout.
-        package var body: Duration?
+        @Boxed package var body: Duration?
         /// Replaces the pool's tunnel timeout.
-        package var tunnel: Duration?
+        @Boxed package var tunnel: Duration?
     }
 
     /// The `limits` of a route, in place of the listener's.
-    package struct Limits: Sendable, Equatable {
+    package struct Limits: Sendable, Hashable {
         /// Bytes of a body; nil keeps the listener's limit.
         package var bodySize: BodySize?
     }
 
     /// A limit on bodies.
-    package enum BodySize: Sendable, Equatable {
+    package enum BodySize: Sendable, Hashable {
         case unlimited
         /// At most so many bytes.
         case bytes(Int)

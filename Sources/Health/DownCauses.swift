@@ -1,3 +1,5 @@
+import Base
+
 /// Why a backend is down, and since when; for reports.
 ///
 /// There may be several causes at a time. A host name without an address is reported before what checks found, and that before an
@@ -17,9 +19,9 @@ package struct DownCauses: Sendable, Equatable {
     /// The most characters of a cause, which may contain text from backends.
     private static let lengthMax = 200
 
-    private var host: Cause?
-    private var check: Cause?
-    private var ejection: Cause?
+    @Boxed private var host: Cause?
+    @Boxed private var check: Cause?
+    @Boxed private var ejection: Cause?
 
     /// A backend that is not down.
     package init() {}

@@ -1,4 +1,4 @@
-import Base
+package import Base
 
 /// A backend of a pool.
 ///
@@ -14,19 +14,19 @@ package struct BackendReport: Sendable, Equatable {
     package var zone: String?
     package var state = State.draining
     /// nil unless it is down.
-    package var down: Down?
+    @Boxed package var down: Down?
     /// The weight in force, 0 to 256: an operator's or else the configured one.
     package var weight = 0
     package var configuredWeight = 0
     /// The part of its weight that it gets while it warms up, in per cent.
     package var warmth = 100
-    package var weightDecision: StandingDecision<Int>?
+    @Boxed package var weightDecision: StandingDecision<Int>?
     /// Whether it gets no new work.
-    package var drainDecision: StandingDecision<Bool>?
+    @Boxed package var drainDecision: StandingDecision<Bool>?
     /// Whether it serves the sessions that it has although it gets nothing new.
     package var keepsSessions = false
     /// The sessions that came in the last minute or two, where it gets nothing new; nil for none.
-    package var sessions: SessionCount?
+    @Boxed package var sessions: SessionCount?
     /// When it last answered a request without an error of its own or passed a check, in seconds since 1970.
     package var lastSuccess: Int?
     /// Each attempt counts.

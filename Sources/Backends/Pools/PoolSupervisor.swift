@@ -55,7 +55,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     var othersInFlight: [String: [Int]] = [:]
     var coordinator: PoolCoordinator?
     /// The coordinator of the list before, with the indices that the present backends had there, until there is a new one.
-    var formerCoordinator: (PoolCoordinator, indices: [Int?])?
+    @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?
     /// This node's part of the pool's own `max_connections`.
     var ownLimit = SharedLimit()
 

@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Balancing
+package import Base
 package import Gossip
 package import Health
 
@@ -14,7 +15,7 @@ package struct SupervisedBackend: Sendable {
     /// When it joined the pool while that was in use; nil for one that was there from the beginning.
     private(set) var joinedAt: Duration?
     /// What the checks of the cluster, or of this node alone, say; nil without a health check.
-    var verdict: ClusterVerdict?
+    @Boxed var verdict: ClusterVerdict?
     /// This node's own checks; nil while it makes none.
     var checker: HealthChecker?
     package var checkCounts = CheckCounts()
@@ -26,7 +27,7 @@ package struct SupervisedBackend: Sendable {
     package var overrides = BackendOverrides()
     var ejection = PassiveEjection()
     /// When it was last logged that it fails and cannot be ejected.
-    var limitLoggedAt: Duration?
+    @Boxed var limitLoggedAt: Duration?
     /// How its exchanges ended until the last review.
     var totals: BackendLoad.Totals
     var successFactor = SuccessFactor()
@@ -211,8 +212,8 @@ extension ClusterVerdict {
 
 /// What operators have decided about one backend and not taken back.
 package struct BackendOverrides: Sendable, Equatable {
-    package var weight: Decision?
-    package var drain: Decision?
+    @Boxed package var weight: Decision?
+    @Boxed package var drain: Decision?
 
     package init(weight: Decision? = nil, drain: Decision? = nil) {
         self.weight = weight

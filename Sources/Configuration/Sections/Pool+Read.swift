@@ -75,7 +75,7 @@ extension Pool {
     private mutating func readProtocol(_ section: Section) {
         let name = section.read("protocol", default: "http1") { $0.choice(of: ["http1", "h2", "auto"]) }
         self.isHTTP2 = name == "h2"
-        self.tls?.wantsHTTP2 = self.isHTTP2
+        self.tls?.wantsHTTP2 = name == "h2"
         self.tls?.agreesOnProtocol = name == "auto"
         if name == "auto", section.field("tls") == nil {
             section.field("protocol")?.fail("auto is agreed on in TLS; add tls, or say http1 or h2")

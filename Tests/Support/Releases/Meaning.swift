@@ -13,7 +13,14 @@ package enum Meaning {
         }
         if mirror.displayStyle == .collection { return self.lines(ofList: mirror.children.map(\.value), at: path) }
         guard !mirror.children.isEmpty else { return ["\(path): \(value)"] }
-        return mirror.children.flatMap { self.lines(of: $0.value, at: "\(path).\($0.label ?? "")") }
+        return mirror.children.flatMap { label, value in
+            guard String(describing: type(of: value)).hasPrefix("Boxed<") else {
+                return self.lines(of: value, at: "\(path).\(label ?? "")")
+            }
+            // Such a property is stored under its name with an underscore before it.
+            let boxed = Mirror(reflecting: value).descendant("box", "some", "value")
+            return self.lines(of: boxed as Any, at: "\(path).\(label?.dropFirst() ?? "")")
+        }
     }
 
     /// One line for a list of single values; else one for their number, and those of each.

@@ -1,0 +1,48 @@
+/// Keeps a large optional value outside of the struct that has it, where it takes 8 bytes then.
+///
+/// It is for structs of which there are thousands, and for what most of them lack. Copies share the value until one changes it.
+@propertyWrapper
+@usableFromInline
+package struct Boxed<Value> {
+    @usableFromInline
+    final class Box {
+        @usableFromInline
+        var value: Optional<Value>
+
+        @inlinable
+        init(_ value: Value) { self.value = value }
+    }
+
+    /// Written with `?`, this and the box's value would get a default that other modules have to call for.
+    @usableFromInline
+    var box: Optional<Box>
+
+    @inlinable
+    package init(wrappedValue: Value?) { box = wrappedValue.map(Box.init) }
+
+    @inlinable
+    package var wrappedValue: Value? {
+        get { box?.value }
+        set { box = newValue.map(Box.init) }
+        _modify {
+            if isKnownUniquelyReferenced(&box), let own = box {
+                defer { if own.value == nil { box = nil } }
+                yield &own.value
+            } else {
+                var value = box?.value
+                defer { box = value.map(Box.init) }
+                yield &value
+            }
+        }
+    }
+}
+
+// A box is changed only by who has it alone.
+extension Boxed: @unchecked Sendable where Value: Sendable {}
+
+extension Boxed: Equatable where Value: Equatable {
+    @inlinable
+    package static func == (one: Self, other: Self) -> Bool {
+        one.box === other.box || one.wrappedValue == other.wrappedValue
+    }
+}
