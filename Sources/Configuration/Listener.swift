@@ -1,3 +1,5 @@
+package import Base
+
 /// An entry of `listeners`: an address and what happens to what arrives there.
 package struct Listener: Sendable, Equatable {
     /// The key in the file.
@@ -117,7 +119,7 @@ package struct Route: Sendable, Equatable {
     package var match: Match
     package var target: Target
     /// A folder in which a file is looked for first; nil for none.
-    package var files: Files?
+    @Boxed package var files: Files?
     /// What the backend sees in place of path and host.
     package var rewrite = Rewrite()
     /// Changes of the fields that the backend sees.
@@ -125,27 +127,27 @@ package struct Route: Sendable, Equatable {
     /// Changes of the fields that the client sees.
     package var responseHeaders = HeaderChanges()
     /// Whether and how requests are copied to another pool; nil for no copies.
-    package var mirror: Mirror?
+    @Boxed package var mirror: Mirror?
     /// Replace the timeouts of the pool and of the listener.
     package var timeouts = Timeouts()
     /// Replace the listener's limits.
     package var limits = Limits()
     /// Replace the pool's retries; nil keeps those.
-    package var retries: Retries?
+    @Boxed package var retries: Retries?
     /// What its limits are counted by, the same on all nodes; nil for its place among the listener's routes.
     package var countedAs: String?
     /// Applies in addition to the listener's rate limit.
-    package var rateLimit: RateLimit?
+    @Boxed package var rateLimit: RateLimit?
     /// Applies in addition to the listener's.
-    package var clientLimit: ClientLimit?
+    @Boxed package var clientLimit: ClientLimit?
     /// Protocols that clients may change to, in place of the listener's; nil keeps those.
     package var upgrades: [String]?
     /// Whether its requests have spans where the listener's have; default true.
     package var isTraced = true
     /// How clients authenticate, as the route or else its listener says; nil lets everybody in.
-    package var authentication: AuthenticationMethod?
+    @Boxed package var authentication: AuthenticationMethod?
     /// What pages of other origins may do, as the route or else its listener says; nil leaves that to backends.
-    package var crossOrigin: CrossOrigin?
+    @Boxed package var crossOrigin: CrossOrigin?
     /// How answers are changed; each key that is set replaces the listener's.
     package var answers = Answers()
 
@@ -166,7 +168,7 @@ package struct Route: Sendable, Equatable {
         /// Conditions on what maps have for the request; all must hold.
         package var maps: [NamedValue] = []
         /// The body's condition, looked at last.
-        package var body: Body?
+        @Boxed package var body: Body?
     }
 
     /// Addresses, one of which must be the client's, or must not.
