@@ -33,7 +33,7 @@ package final class RouteActions: Sendable {
     /// Whether others than the listener's routes decide by the path.
     let hasPathJudge: Bool
 
-    init(_ route: Route, at place: Int, limiters: RateLimiterMaker? = nil, answers: AnswerRules? = nil) {
+    init(_ route: Route, at place: Int, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
         self.place = place
         self.hasPathJudge = route.hasPathJudge
         self.limits = limiters?.limits(route.rateLimit, route.clientLimit, route: route.countedAs ?? "\(place)") ?? []
@@ -49,8 +49,7 @@ package final class RouteActions: Sendable {
             case .respond(let answer): .respond(PreparedAnswer(answer))
             }
         self.mirror = route.mirror
-        self.templates = RouteTemplates(route)
-        self.settings = RouteSettings(route, answers: answers)
+        (self.templates, self.settings) = prepared
     }
 }
 

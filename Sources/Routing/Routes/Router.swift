@@ -36,15 +36,15 @@ package final class Router: Sendable {
         shelf: PageShelf = PageShelf(),
         countsPaths: Bool = false
     ) throws {
-        let routes = routes.map(\.withoutOtherPaths)
         var actions: [RouteActions] = []
         var places = PlaceBook()
-        let compiled = try routes.enumerated().map { index, route in
+        var known = PreparedRoutes(answers: answers, shelf: shelf)
+        let compiled = try routes.indices.map { index in
+            let route = routes[index].withoutOtherPaths
             if let pool = route.plainPool {
                 return try CompiledRoute(route, at: index, target: .pool(pool), places: &places)
             }
-            let rules = try AnswerRules(route.answers.over(answers), for: route, shelf: shelf)
-            actions.append(RouteActions(route, at: index, limiters: limiters, answers: rules))
+            actions.append(RouteActions(route, at: index, limiters: limiters, prepared: try known.prepare(route)))
             return try CompiledRoute(route, at: index, target: .actions(actions.count - 1), places: &places)
         }
         self.actions = actions

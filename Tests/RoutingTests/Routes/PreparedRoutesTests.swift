@@ -1,0 +1,36 @@
+import Testing
+
+@testable import ApusConfiguration
+@testable import Routing
+
+@Suite("What routes have in common")
+struct PreparedRoutesTests {
+    private func route(_ number: Int, _ change: (inout Route) -> Void = { _ in }) -> Route {
+        var route = Route(match: Route.Match(hosts: [.exact("h\(number).test")], path: .prefix("/a")), pool: number)
+        route.requestHeaders.set = [.init(name: "x-real-ip", value: "${client_ip}")]
+        route.countedAs = "ingress \(number)"
+        change(&route)
+        return route
+    }
+
+    @Test("routes for other hosts and pools share their texts and settings, and lead to their own pools")
+    func shared() throws {
+        let actions = try Router([route(0), route(1)]).actions
+        #expect(actions[0].templates != nil && actions[0].templates === actions[1].templates)
+        #expect(actions[0].settings === actions[1].settings)
+        #expect(actions.map { if case .pool(let pool) = $0.target { pool } else { -1 } } == [0, 1])
+    }
+
+    @Test("any other difference gives a route its own")
+    func apart() throws {
+        let changes: [(inout Route) -> Void] = [
+            { $0.match.path = .prefix("/b") }, { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },
+            { $0.requestHeaders.remove = ["x"] }, { $0.answers.intercepted = [500...599] },
+            { $0.target = .respond(.init()) },
+        ]
+        for change in changes {
+            let actions = try Router([route(0), route(1, change)]).actions
+            #expect(actions[0].templates !== actions[1].templates && actions[0].settings !== actions[1].settings)
+        }
+    }
+}
