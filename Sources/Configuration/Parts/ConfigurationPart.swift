@@ -26,8 +26,8 @@ package struct ConfigurationPart: Sendable, Equatable {
     /// As in the file: `pools` by name, and `listeners` by name with `routes`.
     private enum Sections: Equatable {
         case tree(Tree)
-        /// Thousands of parts can have their equal values in common in this form.
-        case settings(Settings)
+        /// For sources that have thousands of parts.
+        case settings(PackedSettings)
     }
 
     /// A part whose values know where they were written.
@@ -36,13 +36,13 @@ package struct ConfigurationPart: Sendable, Equatable {
     }
 
     package init(origin: String, created: Int, settings: Settings) {
-        (self.origin, self.created, self.sections) = (origin, created, .settings(settings))
+        (self.origin, self.created, self.sections) = (origin, created, .settings(PackedSettings(settings)))
     }
 
     package var tree: Tree {
         switch sections {
         case .tree(let tree): tree
-        case .settings(let settings): Tree(.mapping(settings)) { _ in SourceLocation(line: 0, column: 1) }
+        case .settings(let packed): Tree(.mapping(packed.settings)) { _ in SourceLocation(line: 0, column: 1) }
         }
     }
 
