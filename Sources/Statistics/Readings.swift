@@ -15,11 +15,12 @@ package struct Reading: Sendable {
     /// The traffic per minute since an earlier reading; zero for subjects that did not exist then.
     package func perMinute(since earlier: Reading) -> [Tally] {
         let seconds = (time - earlier.time) / .seconds(1)
-        let isSame = subjects === earlier.subjects
-        return counts.indices.map { index in
-            let formerIndex = isSame ? index : earlier.subjects.index(of: subjects.all[index])
-            return counts[index].perMinute(since: formerIndex.map { earlier.counts[$0] } ?? Tally(), seconds: seconds)
+        guard subjects !== earlier.subjects else {
+            return zip(counts, earlier.counts).map { $0.perMinute(since: $1, seconds: seconds) }
         }
+        let counted = zip(earlier.subjects.all, earlier.counts).lazy.filter { $0.1 != Tally() }
+        let former = Dictionary(counted, uniquingKeysWith: { first, _ in first })
+        return zip(subjects.all, counts).map { $1.perMinute(since: former[$0] ?? Tally(), seconds: seconds) }
     }
 }
 
@@ -49,6 +50,8 @@ package struct Readings: Sendable {
     /// Adds the counts of a report, and puts the present rates in their stead.
     package mutating func add(_ report: inout NodeReport, at time: Duration) {
         var (all, counts) = ([TallySubject](), [Tally]())
+        all.reserveCapacity(present.count)
+        counts.reserveCapacity(present.count)
         report.visitTraffic { subject, traffic in
             all.append(subject)
             counts.append(traffic)

@@ -1,8 +1,7 @@
 /// The traffic of a backend, a pool or a node: requests, failures, durations, and requests in flight.
 ///
 /// It has either counts since the start, or rates per minute, which ``perMinute(since:seconds:)`` computes from two counts. Nodes
-/// exchange the latter, so that they can be summed up. All numbers are in one vector, so that a thousand backends are added in
-/// microseconds.
+/// exchange the latter, so that they can be summed up. One without durations is small, as thousands of idle backends need it.
 package struct Tally: Sendable, Equatable {
     /// Upper bounds of durations in microseconds; longer durations are counted after the last bound.
     ///
@@ -11,15 +10,23 @@ package struct Tally: Sendable, Equatable {
         500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000,
         10_000_000, 30_000_000, 60_000_000,
     ]
-    private static let inFlightLane = 2
-    private static let durationLane = 3
 
-    /// What JSON has instead of durations by bound, in microseconds.
-    private static let medianLane = 20
-    private static let slowestLane = 21
+    /// What JSON has instead of durations by bound, in microseconds; 0 where it is not known.
+    private struct Stated: Equatable {
+        var median: UInt32 = 0
+        var slowest: UInt32 = 0
+    }
 
-    /// Requests, failures, what is in flight, then durations by bound.
-    private var numbers = SIMD32<UInt32>.zero
+    /// The number by which the packed form calls the first bound.
+    private static let firstPacked = 3
+
+    package var requests: UInt32 = 0
+    package var failures: UInt32 = 0
+    /// Requests under way.
+    package var inFlight: UInt32 = 0
+    private var stated = Stated()
+    /// Requests by bound, and one number more for all above; empty where all are 0.
+    private var durations: [UInt32] = []
 
     package init() {}
 
@@ -34,26 +41,17 @@ package struct Tally: Sendable, Equatable {
         self.requests = UInt32(truncatingIfNeeded: requests)
         self.failures = UInt32(truncatingIfNeeded: failures)
         self.inFlight = UInt32(clamping: inFlight)
-        for (index, count) in durations.prefix(Self.bounds.count + 1).enumerated() {
-            numbers[Self.durationLane + index] = UInt32(truncatingIfNeeded: count)
-        }
+        guard !durations.isEmpty else { return }
+        self.durations = Self.durations { $0 < durations.count ? UInt32(truncatingIfNeeded: durations[$0]) : 0 }
     }
 
-    package var requests: UInt32 {
-        get { numbers[0] }
-        set { numbers[0] = newValue }
+    /// Durations as they are kept; `count` gives that of each bound.
+    private static func durations(_ count: (Int) -> UInt32) -> [UInt32] {
+        let indices = 0..<bounds.count + 1
+        return indices.contains { count($0) != 0 } ? indices.map(count) : []
     }
 
-    package var failures: UInt32 {
-        get { numbers[1] }
-        set { numbers[1] = newValue }
-    }
-
-    /// Requests under way.
-    package var inFlight: UInt32 {
-        get { numbers[Self.inFlightLane] }
-        set { numbers[Self.inFlightLane] = newValue }
-    }
+    private func count(of bound: Int) -> UInt32 { durations.isEmpty ? 0 : durations[bound] }
 
     package static func + (one: Tally, other: Tally) -> Tally {
         var sum = one
@@ -62,9 +60,12 @@ package struct Tally: Sendable, Equatable {
     }
 
     package static func += (sum: inout Tally, other: Tally) {
-        sum.numbers &+= other.numbers
+        sum.requests &+= other.requests
+        sum.failures &+= other.failures
+        sum.inFlight &+= other.inFlight
         // Only durations by bound can be added.
-        (sum.numbers[medianLane], sum.numbers[slowestLane]) = (0, 0)
+        sum.stated = Stated()
+        if !other.durations.isEmpty { sum.durations = durations { [sum] in sum.count(of: $0) &+ other.durations[$0] } }
     }
 
     /// The traffic per minute between two counts.
@@ -75,14 +76,18 @@ package struct Tally: Sendable, Equatable {
     /// - Returns: The traffic; the requests in flight are the present ones.
     package func perMinute(since earlier: Tally, seconds: Double) -> Tally {
         let scale = 60 / max(seconds, 0.001)
-        var result = Tally()
-        let differences = numbers &- earlier.numbers
-        for lane in 0..<(Self.durationLane + Self.bounds.count + 1) where differences[lane] != 0 {
+        func rate(_ count: UInt32, _ before: UInt32) -> UInt32 {
             // A count that is lower than before has started from zero.
-            let count = differences[lane] >> 31 == 0 ? differences[lane] : numbers[lane]
-            result.numbers[lane] = UInt32(min(Double(count) * scale, 4e9).rounded())
+            let added = (count &- before) >> 31 == 0 ? count &- before : count
+            return UInt32(min(Double(added) * scale, 4e9).rounded())
         }
+        var result = Tally()
+        result.requests = rate(requests, earlier.requests)
+        result.failures = rate(failures, earlier.failures)
         result.inFlight = inFlight
+        if durations != earlier.durations {
+            result.durations = Self.durations { rate(count(of: $0), earlier.count(of: $0)) }
+        }
         return result
     }
 
@@ -98,23 +103,25 @@ package struct Tally: Sendable, Equatable {
         self.requests = number(requestsPerSecond * 60)
         self.failures = number(failuresPerSecond * 60)
         self.inFlight = inFlight
-        numbers[Self.medianLane] = number((median ?? 0) * 1_000_000)
-        numbers[Self.slowestLane] = number((slowest ?? 0) * 1_000_000)
+        stated.median = number((median ?? 0) * 1_000_000)
+        stated.slowest = number((slowest ?? 0) * 1_000_000)
     }
 
     /// Seconds that half of the requests stay below; nil while nobody knows.
-    package var median: Double? { duration(of: 0.5) ?? duration(in: Self.medianLane) }
+    package var median: Double? { duration(of: 0.5) ?? Self.seconds(stated.median) }
     /// Seconds that 99 % of the requests stay below; nil while nobody knows.
-    package var slowest: Double? { duration(of: 0.99) ?? duration(in: Self.slowestLane) }
+    package var slowest: Double? { duration(of: 0.99) ?? Self.seconds(stated.slowest) }
 
-    private func duration(in lane: Int) -> Double? { numbers[lane] == 0 ? nil : Double(numbers[lane]) / 1_000_000 }
+    private static func seconds(_ microseconds: UInt32) -> Double? {
+        microseconds == 0 ? nil : Double(microseconds) / 1_000_000
+    }
 
     /// The duration that a part of the requests does not exceed.
     ///
     /// - Parameter part: The part, such as 0.99.
     /// - Returns: Seconds, straight between the two bounds around it; nil without requests whose duration is known.
     package func duration(of part: Double) -> Double? {
-        let counts = (0...Self.bounds.count).map { Double(numbers[Self.durationLane + $0]) }
+        let counts = durations.map { Double($0) }
         let all = counts.reduce(0, +)
         guard all > 0 else { return nil }
         var rest = all * part
@@ -133,23 +140,22 @@ package struct Tally: Sendable, Equatable {
 extension Tally: Packable {
     /// Writes or reads it: few bytes, since the durations of one subject lie close together.
     package mutating func pack(_ packer: inout Packer) {
-        let durations = Self.durationLane..<(Self.durationLane + Self.bounds.count + 1)
-        for lane in 0..<Self.durationLane { packer.number(&numbers[lane]) }
+        packer.number(&requests)
+        packer.number(&failures)
+        packer.number(&inFlight)
         var first: UInt32 = 0
         var count: UInt32 = 0
-        if let low = durations.first(where: { numbers[$0] != 0 }),
-            let high = durations.last(where: { numbers[$0] != 0 })
-        {
-            first = UInt32(low)
+        if let low = durations.firstIndex(where: { $0 != 0 }), let high = durations.lastIndex(where: { $0 != 0 }) {
+            first = UInt32(Self.firstPacked + low)
             count = UInt32(high - low + 1)
         }
         packer.number(&first)
         packer.number(&count)
-        let last = UInt64(first) + UInt64(count)
-        guard count > 0, first >= UInt32(durations.lowerBound), last <= UInt64(durations.upperBound) else {
-            if count > 0 { packer.fail() }
-            return
-        }
-        for lane in Int(first)..<Int(last) { packer.number(&numbers[lane]) }
+        guard count > 0 else { return }
+        let low = Int(first) - Self.firstPacked
+        guard low >= 0, low + Int(count) <= Self.bounds.count + 1 else { return packer.fail() }
+        var all = durations.isEmpty ? Array(repeating: 0, count: Self.bounds.count + 1) : durations
+        for bound in low..<low + Int(count) { packer.number(&all[bound]) }
+        if packer.isReading { durations = Self.durations { all[$0] } }
     }
 }

@@ -30,14 +30,9 @@ package final class SubjectList: Sendable {
     package let all: [TallySubject]
     /// How many of them have a history; those come first.
     package let recorded: Int
-    private let indices: [TallySubject: Int]
 
     package init(_ all: [TallySubject]) {
         self.all = all
         recorded = all.prefix { [.node, .pool, .backend].contains($0.kind) }.count
-        indices = Dictionary(all.enumerated().map { ($1, $0) }, uniquingKeysWith: { first, _ in first })
     }
-
-    /// The index of a subject; nil when it is not in the list.
-    package func index(of subject: TallySubject) -> Int? { indices[subject] }
 }
