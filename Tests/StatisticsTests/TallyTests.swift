@@ -130,6 +130,39 @@ struct HistoryTests {
         #expect(history.byteCount < 3_000_000)
     }
 
+    @Test("backends without traffic take no room in steps, however often others come and go")
+    func idle() {
+        var history = History()
+        for step in 1...400 {
+            let subjects = list((step..<step + 1_000).map { "\($0)" })
+            history.add(subjects.all.map { _ in Tally() }, of: subjects, step: UInt64(step))
+        }
+        #expect(history.byteCount < 40_000)
+        let course = history.courses(of: TallySubject(.backend, "web", "300"), after: 0).list.first
+        #expect(course?.points == (221...300).map { .init(step: $0, tally: Tally()) })
+    }
+
+    @Test("a backend that comes back has one course with a gap, also after the clock was set back")
+    func gap() {
+        var history = History()
+        func add(_ step: UInt64, _ names: [String]) {
+            let tallies = names.map { Tally(requests: $0 == "a" ? step : 99, failures: 0, inFlight: 0) }
+            history.add([Tally(), Tally()] + tallies, of: list(names), step: step)
+        }
+        func requests() -> [[UInt32]] {
+            let courses = history.courses(of: TallySubject(.backend, "web", "a"), after: 0)
+            return courses.list.map { $0.points.map(\.tally.requests) }
+        }
+        add(1, ["a", "b"])
+        add(2, ["b"])
+        add(3, ["a", "b"])
+        add(6, ["b", "a"])
+        #expect(requests() == [[1, 3, 6]])
+        add(4, ["b"])
+        add(5, ["a"])
+        #expect(requests() == [[1, 3, 5]])
+    }
+
     @Test("courses of several nodes are added step by step")
     func sum() {
         func courses(_ pool: String, _ steps: [UInt64]) -> Courses {
