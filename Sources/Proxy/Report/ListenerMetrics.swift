@@ -72,7 +72,7 @@ extension ListenerReport {
         self.tunnels = metrics.tunnels
         self.accepted = Int(clamping: metrics.accepted)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
-        self.reasons = metrics.reasons.named(AnswerReason.allCases.map(\.name))
+        self.reasons = metrics.reasons.named(AnswerReason.names)
         for (status, count) in metrics.answers { self.answers["\(status)"] = Int(clamping: count) }
         self.handshakeFailures = metrics.handshakeFailures.named(HandshakeFailure.allCases.map(\.name))
         let versions = HTTPVersion.allCases.filter { metrics.versions[$0.rawValue] > 0 }.map {

@@ -4,10 +4,13 @@ import Statistics
 
 /// What one event loop counted for one pool as a whole; merged over the loops for reports.
 struct PoolMetrics: Sendable {
-    /// Responses by status code, index 0 for code 100; made at the first response.
-    private(set) var responses: [UInt64] = []
+    /// Pools share it until they count something.
+    private static let noReasons = [UInt64](repeating: 0, count: AnswerReason.allCases.count)
+
+    /// Responses by the status codes that have occurred, the lowest first: few do, and 200 is nearly always the first.
+    private(set) var responses: [(status: Int, count: UInt64)] = []
     /// Ends that were not the backend's response, by ``AnswerReason``.
-    var reasons: [UInt64] = Array(repeating: 0, count: AnswerReason.allCases.count)
+    var reasons = Self.noReasons
     /// Answers of backends that were refused, by the rule that they broke.
     var faults: [String: UInt64] = [:]
     /// From the end of a request's head to the end of its response.
@@ -24,10 +27,15 @@ struct PoolMetrics: Sendable {
     var retriesRefused: UInt64 = 0
 
     /// Counts a response; codes outside 100 to 999 do not occur.
-    mutating func countResponse(status: Int) {
-        if self.responses.isEmpty { self.responses = Array(repeating: 0, count: 900) }
-        let index = status - 100
-        if self.responses.indices.contains(index) { self.responses[index] &+= 1 }
+    mutating func countResponse(status: Int, times: UInt64 = 1) {
+        guard (100...999).contains(status) else { return }
+        var index = 0
+        while index < self.responses.count, self.responses[index].status < status { index += 1 }
+        if index < self.responses.count, self.responses[index].status == status {
+            self.responses[index].count &+= times
+        } else {
+            self.responses.insert((status, times), at: index)
+        }
     }
 
     /// Counts what became of a request in a pool with sticky cookies.
@@ -37,12 +45,8 @@ struct PoolMetrics: Sendable {
     }
 
     mutating func merge(_ other: PoolMetrics) {
-        if self.responses.isEmpty {
-            self.responses = other.responses
-        } else {
-            for (index, count) in other.responses.enumerated() { self.responses[index] &+= count }
-        }
-        for (index, count) in other.reasons.enumerated() { self.reasons[index] &+= count }
+        for (status, count) in other.responses { self.countResponse(status: status, times: count) }
+        for (index, count) in other.reasons.enumerated() where count > 0 { self.reasons[index] &+= count }
         self.faults.merge(other.faults, uniquingKeysWith: &+)
         if self.sessions.isEmpty {
             self.sessions = other.sessions
@@ -61,10 +65,8 @@ struct PoolMetrics: Sendable {
 extension PoolReport {
     /// Adds what event loops counted for the pool as a whole; its backends are there already.
     mutating func add(_ metrics: PoolMetrics) {
-        for (offset, count) in metrics.responses.enumerated() where count > 0 {
-            self.responses["\(offset + 100)"] = Int(clamping: count)
-        }
-        self.reasons = metrics.reasons.named(AnswerReason.allCases.map(\.name))
+        for (status, count) in metrics.responses { self.responses["\(status)"] = Int(clamping: count) }
+        self.reasons = metrics.reasons.named(AnswerReason.names)
         self.faults = metrics.faults.mapValues { Int(clamping: $0) }
         self.duration = metrics.duration.report
         self.requestBytes = Int(clamping: metrics.requestBytes)
@@ -92,11 +94,17 @@ extension PoolReport {
     }
 }
 
+extension AnswerReason {
+    /// In the order of their counts.
+    static let names = Self.allCases.map(\.name)
+}
+
 extension [UInt64] {
     /// What occurred, by the names of the metric.
     func named(_ names: [StaticString]) -> [String: Int] {
-        let counts = zip(names, self).filter { $0.1 > 0 }.map { ("\($0)", Int(clamping: $1)) }
-        return Dictionary(uniqueKeysWithValues: counts)
+        var counts: [String: Int] = [:]
+        for (name, count) in zip(names, self) where count > 0 { counts["\(name)"] = Int(clamping: count) }
+        return counts
     }
 }
 
@@ -104,9 +112,16 @@ extension [UInt64] {
 struct DurationHistogram: Sendable {
     /// In microseconds: 0.5 ms to 60 s, about three a decade.
     static let bounds: [UInt32] = Tally.bounds
+    /// Histograms share it until they count something.
+    private static let noCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
+    private static let emptyReport = Histogram(
+        bounds: Self.bounds.map { Double($0) / 1_000_000 },
+        counts: Self.noCounts.map { Int($0) },
+        sum: 0
+    )
 
     /// Counts by bound, the last one for everything above.
-    private(set) var counts: [UInt64] = Array(repeating: 0, count: Self.bounds.count + 1)
+    private(set) var counts = Self.noCounts
     private(set) var sumMicroseconds: UInt64 = 0
 
     /// Counts one duration in nanoseconds.
@@ -120,16 +135,15 @@ struct DurationHistogram: Sendable {
     }
 
     mutating func merge(_ other: DurationHistogram) {
-        for index in self.counts.indices { self.counts[index] &+= other.counts[index] }
+        for (index, count) in other.counts.enumerated() where count > 0 { self.counts[index] &+= count }
         self.sumMicroseconds &+= other.sumMicroseconds
     }
 
     /// In seconds.
     var report: Histogram {
-        Histogram(
-            bounds: Self.bounds.map { Double($0) / 1_000_000 },
-            counts: self.counts.map { Int(clamping: $0) },
-            sum: Double(self.sumMicroseconds) / 1_000_000
-        )
+        var report = Self.emptyReport
+        for (index, count) in self.counts.enumerated() where count > 0 { report.counts[index] = Int(clamping: count) }
+        report.sum = Double(self.sumMicroseconds) / 1_000_000
+        return report
     }
 }

@@ -23,9 +23,8 @@ import Testing
 
     @Test func responses_count_by_status() {
         var metrics = PoolMetrics()
-        for status in [100, 200, 200, 599, 99, 1000, 0] { metrics.countResponse(status: status) }
-        #expect(metrics.responses[0] == 1 && metrics.responses[100] == 2 && metrics.responses[499] == 1)
-        #expect(metrics.responses.reduce(0, +) == 4)
+        for status in [200, 599, 100, 200, 99, 1000, 0] { metrics.countResponse(status: status) }
+        #expect(metrics.responses.map { [$0.status, Int($0.count)] } == [[100, 1], [200, 2], [599, 1]])
     }
 
     @Test(arguments: 0..<20)
