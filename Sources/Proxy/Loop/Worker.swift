@@ -190,7 +190,7 @@ final class Worker: @unchecked Sendable {
     func backendMoved(_ backend: BackendShared, of shared: PoolShared) {
         self.datagrams?.backendMoved(backend, now: self.now)
         guard let pool = self.pools.first(where: { $0.shared === shared }) else { return }
-        for own in pool.backends where own.shared === backend { pool.renewConnections(to: own) }
+        for own in pool.usedBackends where own.shared === backend { pool.renewConnections(to: own) }
     }
 
     /// Closes connections to a backend that are kept without a request; returns how many there were.

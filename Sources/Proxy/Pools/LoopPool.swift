@@ -19,8 +19,8 @@ final class LoopPool: @unchecked Sendable {
     var present: PoolSnapshot { self.snapshot }
     /// The list of backends that the snapshot is about.
     var roster: PoolRoster { self.snapshot.roster }
-    /// The same backends as this event loop sees them.
-    private var list: LoopBackends
+    /// The same backends as this event loop sees them; nil until it needs one, since thousands of pools may never have work here.
+    private var list: LoopBackends?
     /// Whether the last snapshot had all backends in use, and nothing that was to leave them.
     private var isCalm = false
     var metrics: PoolMetrics
@@ -47,24 +47,40 @@ final class LoopPool: @unchecked Sendable {
         self.settings = shared.settings
         self.keepsApart = shared.settings.keepsApart
         self.snapshot = snapshot
-        self.list = LoopBackends(snapshot.roster, previous: previous?.list)
+        // What is still under way at the previous one is counted here, too.
+        self.list = previous.map { LoopBackends(snapshot.roster, previous: $0.list ?? $0.makeList()) }
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
         if shared.settings.isHTTP2 || shared.settings.agreesOnProtocol { self.http2 = HTTP2Lane(pool: self) }
     }
 
     /// The backends of the present list, in its order.
-    var backends: [LoopBackend] { self.list.present }
+    var backends: [LoopBackend] { self.list?.present ?? self.makeList().present }
+
+    /// The same where this event loop has needed any; else none has a connection, an exchange or a count here.
+    var usedBackends: [LoopBackend] { self.list?.present ?? [] }
+
+    @inline(never)
+    private func makeList() -> LoopBackends {
+        let list = LoopBackends(self.snapshot.roster)
+        for (index, backend) in list.present.enumerated() {
+            (backend.isLeft, backend.hasEndedStreams) = (
+                self.snapshot.mustLeave(index), self.snapshot.endsStreams[index]
+            )
+        }
+        self.list = list
+        return list
+    }
 
     /// What was counted at backends that have left the pool.
-    var formerCounts: BackendCounts { self.list.formerCounts }
+    var formerCounts: BackendCounts { self.list?.formerCounts ?? BackendCounts() }
 
     /// Replaces the snapshot; waiting requests may find a backend by that, or learn that there is none.
     func publish(_ snapshot: PoolSnapshot) {
         let roster = self.snapshot.roster
         self.snapshot = snapshot
         if snapshot.roster !== roster {
-            for backend in self.list.apply(snapshot.roster) { self.part(with: backend) }
+            for backend in self.list?.apply(snapshot.roster) ?? [] { self.part(with: backend) }
         }
         let wasCalm = self.isCalm
         self.isCalm = snapshot.isCalm
@@ -75,11 +91,11 @@ final class LoopPool: @unchecked Sendable {
 
     /// Removes kept connections, exchanges and streams from backends that are not to have them any more.
     private func leaveBackends() {
-        for (index, backend) in self.backends.enumerated() where !self.snapshot.keepsConnections[index] {
+        for (index, backend) in self.usedBackends.enumerated() where !self.snapshot.keepsConnections[index] {
             self.dropIdle(backend)
         }
         self.leaveDeadBackends()
-        for (index, backend) in self.backends.enumerated() {
+        for (index, backend) in self.usedBackends.enumerated() {
             let isEnd = self.snapshot.endsStreams[index]
             let isNew = isEnd && !backend.hasEndedStreams
             backend.hasEndedStreams = isEnd
@@ -101,7 +117,7 @@ final class LoopPool: @unchecked Sendable {
     /// Moves exchanges away from backends that went down since the last call: a backend that hangs would keep its requests until
     /// their timeout.
     func leaveDeadBackends() {
-        for (index, backend) in self.backends.enumerated() {
+        for (index, backend) in self.usedBackends.enumerated() {
             let isLeft = self.snapshot.mustLeave(index)
             let isNew = isLeft && !backend.isLeft
             backend.isLeft = isLeft
@@ -212,13 +228,13 @@ final class LoopPool: @unchecked Sendable {
     }
 
     func dropAllIdle() {
-        for backend in self.backends { self.dropIdle(backend) }
+        for backend in self.usedBackends { self.dropIdle(backend) }
     }
 
     /// The certificates that backends must have, or this node's own, have changed: none of the connections so far serves another
     /// exchange.
     func renewConnections() {
-        for backend in self.backends { self.renewConnections(to: backend) }
+        for backend in self.usedBackends { self.renewConnections(to: backend) }
     }
 
     /// A backend has another address now: none of the connections to it so far serves another exchange.

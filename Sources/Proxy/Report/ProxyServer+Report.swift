@@ -28,9 +28,10 @@ extension ProxyServer {
         var exchanges = 0
 
         mutating func add(_ part: LoopPart) {
+            self.pools.reserveCapacity(part.pools.count)
             for pool in part.pools {
                 self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
-                self.former[pool.name, default: BackendCounts()].add(pool.former)
+                if pool.former != BackendCounts() { self.former[pool.name, default: BackendCounts()].add(pool.former) }
                 for backend in pool.backends {
                     let key = ObjectIdentifier(backend.backend)
                     if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
@@ -77,15 +78,21 @@ extension ProxyServer {
 
         /// `only`: Nil for everything.
         init(_ worker: Worker, only: Selection?) {
+            let now = WallClock.seconds
             self.pools = worker.pools.filter { only == nil || $0.settings.name == only?.pool }.map { pool in
-                let backends = pool.backends.filter { only?.contains($0.shared) ?? true }.map { backend in
-                    LoopBackendCounts(
+                let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
+                    guard only?.contains(backend.shared) ?? true else { return nil }
+                    let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions.count(now: now))
+                    // Of thousands of backends an event loop has used few.
+                    guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
+                    else { return nil }
+                    return LoopBackendCounts(
                         backend: backend.shared,
                         pool: pool.settings.name,
                         counts: backend.counts,
-                        idle: pool.idleCount(of: backend),
+                        idle: idle,
                         duration: backend.duration,
-                        sessions: backend.sessions.count(now: WallClock.seconds)
+                        sessions: sessions
                     )
                 }
                 let (metrics, former) = (pool.metrics, pool.formerCounts)
@@ -284,6 +291,7 @@ extension ProxyServer {
             }
             return backend
         }
+        guard !supervision.leaving.isEmpty else { return present }
         let names = Set(present.map(\.name))
         return present
             + supervision.leaving.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map { leaving in

@@ -56,7 +56,8 @@ struct StreamCounters {
 
     /// Parts with all backends that none of these pools has.
     mutating func keep(_ pools: [LoopPool]) {
-        let known = Set(pools.flatMap { $0.backends.map { ObjectIdentifier($0.shared) } })
+        guard !self.counters.isEmpty || !self.former.isEmpty else { return }
+        let known = Set(pools.flatMap { $0.roster.backends.map { ObjectIdentifier($0) } })
         for (key, counter) in self.counters where !known.contains(key) {
             if let backend = counter.backend { self.part(with: backend) }
         }

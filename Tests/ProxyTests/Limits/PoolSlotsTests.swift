@@ -65,6 +65,18 @@ import Testing
         supervisor.receive(.init(counts: [.init(backend: 1, inFlight: inFlight)]), from: member, at: .zero)
     }
 
+    @Test func a_pool_keeps_nothing_for_its_backends_until_it_has_work_and_loses_no_count_by_that() throws {
+        let before = try self.supervisor("max_connections: 3")
+        let pool = self.loopPool(before)
+        pool.publish(before.snapshot)
+        #expect(pool.usedBackends.isEmpty)
+        let after = try self.supervisor("max_connections: 4", previous: before)
+        let next = LoopPool(worker: self.worker, shared: after.shared, snapshot: after.snapshot, previous: pool)
+        // A request that began before the reload.
+        pool.backends[1].counts.requests += 1
+        #expect(next.usedBackends.map(\.counts.requests) == [0, 1])
+    }
+
     @Test func the_pool_is_full_before_its_backends_are() throws {
         let supervisor = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(supervisor)
