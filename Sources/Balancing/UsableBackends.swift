@@ -15,7 +15,7 @@ struct UsableBackends: Sendable {
     /// The score of the heaviest backend when it is idle: the lowest possible score.
     private let floor: Float
     /// The counter that unused lanes of the last block point at.
-    private let nobody: PaddedCounter
+    private static let nobody = PaddedCounter(repeating: 0)
 
     /// Packs some of a table's backends.
     ///
@@ -24,15 +24,13 @@ struct UsableBackends: Sendable {
     ///   - chosen: The configured indices of the usable ones.
     init(_ all: [Gate], chosen: [Int]) {
         let gates = chosen.map { all[$0] }
-        let nobody = PaddedCounter(repeating: 0)
         self.gates = gates
-        self.nobody = nobody
         indices = chosen.map { UInt32($0) }
         floor = gates.map(\.reciprocalWeight).min() ?? 0
         hasLimits = gates.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
-            return GateBlock(Array(gates[range]), configured: Array(chosen[range]), nobody: nobody)
+            return GateBlock(Array(gates[range]), configured: Array(chosen[range]), nobody: Self.nobody)
         }
     }
 

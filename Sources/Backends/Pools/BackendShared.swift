@@ -35,8 +35,8 @@ package final class BackendShared: Sendable {
     private let pool: String
     /// Its address where that is no host name: it never changes, so no event loop waits for another to read it.
     private let fixed: [SocketAddress]?
-    /// The addresses of its host name.
-    private let known: NIOLockedValueBox<BackendAddresses>
+    /// The addresses of its host name; nil where it has none.
+    private let known: NIOLockedValueBox<BackendAddresses>?
     private let failures: ConnectFailures
     /// From when on a failed connection is reported again, in nanoseconds of the monotonic clock.
     private let nextWord = Atomic<UInt64>(0)
@@ -54,7 +54,7 @@ package final class BackendShared: Sendable {
         self.failures = failures
         let addresses = Self.addresses(of: backend)
         self.fixed = if case .host = backend.address { nil } else { addresses }
-        self.known = NIOLockedValueBox(BackendAddresses(addresses))
+        self.known = self.fixed == nil ? NIOLockedValueBox(BackendAddresses(addresses)) : nil
     }
 
     /// Stops keeping idle connections for a while, since the backend serves one connection at a time and an idle one would block
@@ -70,19 +70,19 @@ package final class BackendShared: Sendable {
     /// The addresses to connect to, the one to begin with first; empty while the backend's host name has none.
     ///
     /// Read only when a connection is opened.
-    package var addresses: [SocketAddress] { self.fixed ?? self.known.withLockedValue { $0.inOrder } }
+    package var addresses: [SocketAddress] { self.fixed ?? self.known?.withLockedValue { $0.inOrder } ?? [] }
 
     /// Sets the addresses that the backend's host name has now.
     ///
     /// - Returns: Whether it has left an address that was in use.
     func setAddresses(of backend: ApusConfiguration.Pool.Backend) -> Bool {
-        guard case .host = self.endpoint else { return false }
+        guard let known = self.known else { return false }
         let addresses = Self.addresses(of: backend)
-        return self.known.withLockedValue { $0.change(to: addresses) }
+        return known.withLockedValue { $0.change(to: addresses) }
     }
 
     /// No connection to one of the addresses could be opened; new ones begin with another.
-    package func failed(at address: SocketAddress) { self.known.withLockedValue { $0.failed(address) } }
+    package func failed(at address: SocketAddress) { self.known?.withLockedValue { $0.failed(address) } }
 
     /// No connection could be opened, to whichever address; that is told of host names alone.
     package func reachFailed(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
@@ -96,14 +96,10 @@ package final class BackendShared: Sendable {
     }
 
     /// A connection is being opened to one of the addresses.
-    package func use(_ address: SocketAddress) {
-        if self.fixed == nil { self.known.withLockedValue { $0.use(address) } }
-    }
+    package func use(_ address: SocketAddress) { self.known?.withLockedValue { $0.use(address) } }
 
     /// Whether it still has an address.
-    package func isStill(at address: SocketAddress) -> Bool {
-        self.known.withLockedValue { $0.inOrder.contains(address) }
-    }
+    package func isStill(at address: SocketAddress) -> Bool { self.addresses.contains(address) }
 
     private static func addresses(of backend: ApusConfiguration.Pool.Backend) -> [SocketAddress] {
         let endpoints = if case .host = backend.address { backend.resolved } else { [backend.address] }
