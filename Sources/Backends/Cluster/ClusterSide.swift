@@ -36,7 +36,7 @@ package final class ClusterSide: @unchecked Sendable {
     private var owners: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
     /// In the order of ``supervisors``.
-    private var reported: [ReportedPool] = []
+    private var reported = ReportedPools()
     /// Those with health checks.
     private var checked: [PoolSupervisor] = []
     private var living: [ClusterView.Member] = []
@@ -93,23 +93,24 @@ package final class ClusterSide: @unchecked Sendable {
             self.supervisors.map { ($0.shared.settings.name, $0) },
             uniquingKeysWith: { first, _ in first }
         )
-        let known = Dictionary(self.reported.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
         self.supervisors = supervisors
-        self.reported = supervisors.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }
+        self.reported.set(supervisors)
         self.checked = supervisors.filter { $0.shared.pool.healthCheck != nil }
         self.owners.removeAll(keepingCapacity: true)
         self.pools = [:]
         for (pool, supervisor) in supervisors.enumerated() {
-            self.pools[self.reported[pool].key] = pool
+            self.pools[self.reported.pools[pool].key] = pool
             for key in supervisor.roster.keys { self.owners[key] = pool }
         }
-        if !self.living.isEmpty { for supervisor in supervisors { supervisor.apply(self.living) } }
-        for supervisor in supervisors { supervisor.distrust(self.faulty) }
         for supervisor in supervisors {
             let old = before[supervisor.shared.settings.name]
-            if let old, old !== supervisor { supervisor.receiveReports(to: old) }
+            // One that stays knows all this.
+            guard old !== supervisor else { continue }
+            if !self.living.isEmpty { supervisor.apply(self.living) }
+            supervisor.distrust(self.faulty)
+            if let old { supervisor.receiveReports(to: old) }
+            self.applyOverrides(to: supervisor)
         }
-        for supervisor in supervisors { self.applyOverrides(to: supervisor) }
     }
 
     /// Gives a pool other backends, and what is known of the cluster about them.
@@ -185,26 +186,29 @@ package final class ClusterSide: @unchecked Sendable {
         for use in report.bucketUses { self.charge(use) }
         self.clients.receive(report.clientCounts.map { ClientCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
+        // It is no news that a quiet pool has no work, and of that each one hears below, once for a whole report.
         for count in report.counts {
-            guard let (pool, backend) = self.indices(of: count.key) else { continue }
+            guard let pool = self.owners[count.key], count.inFlight > 0 || !self.reported.isQuiet(pool),
+                let backend = self.supervisors[pool].roster.index(of: count.key)
+            else { continue }
             counts[pool, default: []].append(.init(backend: backend, inFlight: Int(count.inFlight)))
         }
         var rates: [Int: Double] = [:]
         for rate in report.rates {
-            guard let pool = self.pools[rate.key] else { continue }
+            guard let pool = self.pools[rate.key], rate.milliPerSecond > 0 || !self.reported.isQuiet(pool) else {
+                continue
+            }
             rates[pool] = Double(rate.milliPerSecond) / 1_000
         }
         let since = self.heardSince[member] ?? time
         self.heardSince[member] = since
-        if time - since >= Self.wholeReport {
-            // A member that has reported all its load without this pool has nothing there, perhaps not even the pool.
-            self.heardSince[member] = time
-            for index in self.supervisors.indices { counts[index] = counts[index] ?? [] }
-        }
-        for pool in Set(counts.keys).union(rates.keys) {
+        // A member that has reported all its load without a pool has nothing there, perhaps not even the pool.
+        let isWhole = time - since >= Self.wholeReport
+        if isWhole { self.heardSince[member] = time }
+        for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
             let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
             if report.arrivalRate ?? 0 > 0 || report.counts.contains(where: { $0.inFlight > 0 }) {
-                self.reported[pool].wake()
+                self.reported.wake(pool)
             }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
@@ -248,12 +252,8 @@ package final class ClusterSide: @unchecked Sendable {
     package func load(at time: Duration) -> LoadReport {
         var load = LoadReport(connections: self.accepting.connections, accepted: self.accepting.acceptedTold)
         self.changeSiblings { table, _ in table.report(load.accepted, at: time) }
-        load.counts.reserveCapacity(self.owners.count)
-        for index in self.reported.indices {
-            if self.reported[index].isDue(at: time) { self.reported[index].read(self.supervisors[index], at: time) }
-            load.counts += self.reported[index].counts
-            if let rate = self.reported[index].rate { load.rates.append(rate) }
-        }
+        self.reported.read(self.supervisors, at: time)
+        (load.counts, load.rates) = (self.reported.counts, self.reported.rates)
         for count in load.counts { load.inFlight &+= count.inFlight }
         let now = NIODeadline.now().uptimeNanoseconds
         for (key, nanoseconds) in self.buckets.takeUntold(atMost: Self.reportedBucketsMax, now: now) {
@@ -309,7 +309,7 @@ package final class ClusterSide: @unchecked Sendable {
     private func refresh() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
-        let active = self.reported.indices.filter { !self.reported[$0].activity.isQuiet }.map { self.supervisors[$0] }
+        let active = self.supervisors.indices.filter { !self.reported.isQuiet($0) }.map { self.supervisors[$0] }
         // A node that is alone has no work to share.
         if self.living.count > 1 {
             for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }

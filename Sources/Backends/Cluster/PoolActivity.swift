@@ -34,14 +34,12 @@ struct ReportedPool {
     /// Since when it has had no work; nil before it was first read, and while it is quiet.
     private var idleSince: Duration?
     /// When it is read next, if it is quiet then.
-    private var dueAt = Duration.zero
+    private(set) var dueAt = Duration.zero
 
     init(_ supervisor: PoolSupervisor) {
         self.activity = supervisor.shared.activity
         self.key = ClusterKeys.pool(supervisor.shared.settings.name)
     }
-
-    func isDue(at time: Duration) -> Bool { !self.activity.isQuiet || time >= self.dueAt }
 
     /// Another member has work for it.
     mutating func wake() {
@@ -63,12 +61,62 @@ struct ReportedPool {
         }
         // Spread by the key, so that not all are read in one turn.
         self.dueAt = time + Self.quietInterval - .milliseconds(self.key.rawValue % 500)
-        if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 }) {
+        if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
+            || supervisor.hasWorkElsewhere
+        {
             self.wake()
         } else if !wasQuiet {
             let since = self.idleSince ?? time
             self.idleSince = time - since < Self.quietTime ? since : nil
             if self.idleSince == nil { self.activity.rest() }
         }
+    }
+}
+
+/// What this node reports of all pools, in lists of which only those parts are written anew that are due.
+struct ReportedPools {
+    /// In the order of the pools, as are their parts of the lists.
+    private(set) var pools: [ReportedPool] = []
+    private(set) var counts: [LoadReport.BackendCount] = []
+    private(set) var rates: [LoadReport.PoolRate] = []
+    /// Where each pool's parts begin; nil while the lists have to be put together anew.
+    private var starts: [(counts: Int, rate: Int)]?
+
+    /// What is known of pools that stay is kept.
+    mutating func set(_ supervisors: [PoolSupervisor]) {
+        let known = Dictionary(self.pools.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
+        self.pools = supervisors.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }
+        self.starts = nil
+    }
+
+    func isQuiet(_ pool: Int) -> Bool { self.pools[pool].activity.isQuiet }
+
+    func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isQuiet(pool) || time >= self.pools[pool].dueAt }
+
+    /// Another member has work for a pool.
+    mutating func wake(_ pool: Int) { self.pools[pool].wake() }
+
+    /// Brings the lists up to date.
+    mutating func read(_ supervisors: [PoolSupervisor], at time: Duration) {
+        for index in self.pools.indices where self.isDue(index, at: time) {
+            let before = (self.pools[index].counts.count, self.pools[index].rate == nil)
+            self.pools[index].read(supervisors[index], at: time)
+            let (counts, rate) = (self.pools[index].counts, self.pools[index].rate)
+            if (counts.count, rate == nil) != before { self.starts = nil }
+            guard let start = self.starts?[index] else { continue }
+            self.counts.replaceSubrange(start.counts..<start.counts + counts.count, with: counts)
+            if let rate { self.rates[start.rate] = rate }
+        }
+        guard self.starts == nil else { return }
+        var (counts, rates) = ([LoadReport.BackendCount](), [LoadReport.PoolRate]())
+        counts.reserveCapacity(self.counts.count)
+        self.starts = self.pools.map { pool in
+            defer {
+                counts += pool.counts
+                if let rate = pool.rate { rates.append(rate) }
+            }
+            return (counts.count, rates.count)
+        }
+        (self.counts, self.rates) = (counts, rates)
     }
 }

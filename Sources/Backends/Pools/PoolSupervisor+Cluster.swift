@@ -126,6 +126,9 @@ extension PoolSupervisor {
         if isChanged { self.update() }
     }
 
+    /// Whether another member had anything in flight when it last reported.
+    var hasWorkElsewhere: Bool { self.othersInFlight.values.contains { $0.contains { $0 > 0 } } }
+
     /// What all members but this node have in flight at a backend, as they last reported.
     package func inFlightElsewhere(_ backend: Int) -> Int {
         self.othersInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }

@@ -61,26 +61,70 @@ import Testing
 
     @Test func a_pool_without_work_is_read_seldom_and_reported_all_the_same() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
-        var pool = ReportedPool(supervisor)
+        var pools = ReportedPools()
+        pools.set([supervisor])
         var time = supervisor.now()
         /// How often it is read in so many gossip intervals.
         func reads(in intervals: Int) -> Int {
             (0..<intervals).count { _ in
                 time += .milliseconds(100)
-                guard pool.isDue(at: time) else { return false }
-                pool.read(supervisor, at: time)
-                return true
+                defer { pools.read([supervisor], at: time) }
+                return pools.isDue(0, at: time)
             }
         }
-        #expect(reads(in: 100) == 100 && !pool.activity.isQuiet)
-        #expect(reads(in: 100) < 10 && pool.activity.isQuiet && pool.counts.map(\.inFlight) == [0, 0])
+        #expect(reads(in: 100) == 100 && !pools.isQuiet(0))
+        #expect(reads(in: 100) < 10 && pools.isQuiet(0) && pools.counts.map(\.inFlight) == [0, 0])
         supervisor.update()
         #expect(reads(in: 100) == 100)
         // Work that nobody has announced is found by the next look, and keeps the pool busy.
         _ = reads(in: 10)
         _ = self.picks(supervisor, 2)
-        #expect(pool.activity.isQuiet && reads(in: 20) > 0 && pool.counts.map(\.inFlight) == [1, 1])
+        #expect(pools.isQuiet(0) && reads(in: 20) > 0 && pools.counts.map(\.inFlight) == [1, 1])
         #expect(reads(in: 200) == 200)
+    }
+
+    @Test func each_pool_keeps_its_place_in_the_report_while_lists_change() throws {
+        let all = try [#""127.0.0.1:1""#, #""127.0.0.1:2", "127.0.0.1:3""#].map {
+            try self.supervisor($0, "keepalive: 1")
+        }
+        var pools = ReportedPools()
+        pools.set(all)
+        func counts() -> [UInt32] {
+            pools.read(all, at: all[0].now())
+            #expect(pools.counts.map(\.key) == all.flatMap(\.roster.keys) && pools.rates.count == 2)
+            return pools.counts.map(\.inFlight)
+        }
+        #expect(counts() == [0, 0, 0])
+        _ = self.picks(all[1], 4)
+        #expect(counts() == [0, 2, 2])
+        all[0].change(to: ["a", "b"].map { Sample.backend($0, .ip("127.0.0.1", port: 4)) }) { _ in nil }
+        _ = self.picks(all[1], 2)
+        #expect(counts() == [0, 0, 3, 3])
+    }
+
+    @Test func a_pool_hears_that_another_member_has_begun_and_finished_however_quiet_it_was() throws {
+        let supervisor = try self.supervisor(#""127.0.0.1:1""#, "keepalive: 1")
+        let side = ClusterSide(
+            gossipInterval: .milliseconds(100),
+            buckets: BucketTable(sets: 16),
+            logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
+        )
+        let members = try self.members("own", "b")
+        side.setPools([supervisor])
+        side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
+        var time = supervisor.now()
+        for inFlight in [5, 0] {
+            // Packets are lost for so long.
+            for _ in 0..<20 {
+                time += .seconds(1)
+                _ = side.load(at: time)
+            }
+            #expect(supervisor.shared.activity.isQuiet == (inFlight == 5))
+            var report = LoadReport(inFlight: 0)
+            report.counts = [.init(key: supervisor.roster.keys[0], inFlight: UInt32(inFlight))]
+            side.receive(report, from: members[1].identity, at: time)
+            #expect(supervisor.inFlightElsewhere(0) == inFlight)
+        }
     }
 
     @Test func where_all_members_drain_they_go_on_checking() throws {
