@@ -89,12 +89,16 @@ extension Discovery.StateMachine {
                 suppliedPools[list, default: []].append(pool.name)
             }
             let refusesUnixSockets = pool.needsAddresses || forDatagrams.contains(index)
+            // The caller waits for the first answers and then takes the backends found by then, so they need not be complete.
+            pools[pool.name]?.told = nil
             var watched = pools[pool.name] ?? Watched(pool: pool, refusesUnixSockets: refusesUnixSockets)
+            // One that stays as it is becomes stale when its lists change.
+            if pools[pool.name] != nil, watched.pool == pool, watched.refusesUnixSockets == refusesUnixSockets {
+                continue
+            }
             watched.pool = pool
             watched.refusesUnixSockets = refusesUnixSockets
             watched.additions = additions[pool.name] ?? []
-            // The caller waits for the first answers and then takes the backends found by then, so they need not be complete.
-            watched.told = nil
             pools[pool.name] = watched
             stale.insert(pool.name)
         }
@@ -227,7 +231,8 @@ extension Discovery.StateMachine {
             }
             if composed.omitted != watched.omitted, !composed.omitted.isEmpty { news[name] = composed.omitted }
             pools[name]?.omitted = composed.omitted
-            pools[name]?.backends = composed.backends
+            // An equal list stays the same memory as the data plane's.
+            if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
             if composed.backends == watched.told { changed.remove(name) } else { changed.insert(name) }
         }
         stale = waiting

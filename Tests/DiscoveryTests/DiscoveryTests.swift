@@ -1,8 +1,8 @@
-import ApusConfiguration
 import Base
 import Logging
 import Testing
 
+@testable import ApusConfiguration
 @testable import Discovery
 
 /// Pools whose backends come, go and move.
@@ -159,6 +159,20 @@ struct DiscoveryTests {
             let back = await running.discovery.apply(try Self.configuration(#"["app:80"]"#))
             #expect(back.pools[0].backends.map(\.name) == first)
         }
+    }
+
+    @Test(
+        "a pool that a reload leaves as it is has the same list, and is still told of changes",
+        .timeLimit(.minutes(3))
+    )
+    func sameAfterReload() async throws {
+        let discovery = Discovery(lookup: TestNames(), logger: Self.silent)
+        var configuration = try Self.configuration(#"["10.0.0.9:80"]"#)
+        configuration.pools[0].sources = [.init(kind: .supplied("list"), template: .template)]
+        let first = await discovery.apply(configuration).pools[0].backends
+        #expect(await discovery.apply(configuration).pools[0].backends == first && discovery.takeChanges().isEmpty)
+        discovery.supply(["list": [ListedBackend(name: "new", address: .ip("10.0.0.1", port: 80))]])
+        #expect(discovery.takeChanges().map { $0.backends.map(\.name) } == [["10.0.0.9:80", "new"]])
     }
 
     /// Ways to put another text where a file is.
