@@ -74,12 +74,9 @@ struct JoinedConfiguration: Sendable {
 
     /// Whether all is as in another one but for the backends of pools, whose lists can change without a reload.
     func hasOnlyOtherBackends(than other: Self) -> Bool {
-        guard self.whole.pools.count == other.whole.pools.count else { return false }
-        guard self.whole.listeners == other.whole.listeners else { return false }
+        guard self.whole.pools.elementsEqual(other.whole.pools, by: { $0.isSame(as: $1) }) else { return false }
         var former = other.whole
-        for (index, pool) in self.whole.pools.enumerated() {
-            (former.pools[index].backends, former.pools[index].sources) = (pool.backends, pool.sources)
-        }
+        former.pools = self.whole.pools
         return former == self.whole
     }
 }

@@ -240,11 +240,9 @@ extension Reload {
         let present = self.present.withLockedValue { $0 }
         do {
             let next = try await Self.reader.runIfActive { change(present) }
-            if next.whole == present.whole {
+            if next.hasOnlyOtherBackends(than: present) {
                 self.keep(next)
-            } else if next.hasOnlyOtherBackends(than: present) {
-                self.keep(next)
-                await self.findBackends()
+                if next.whole.pools != present.whole.pools { await self.findBackends() }
             } else {
                 // One object's checks must not hold up the others.
                 let failure = try await self.serve(next, awaitsChecks: false)

@@ -13,16 +13,8 @@ extension ProxyServer {
     /// - Parameter pools: Pools that differ from the present ones of their names in nothing but the backends; others are left
     ///   out.
     package func change(_ pools: [Pool]) async {
-        let lists = Dictionary(pools.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
         let changed = self.state.withLockedValue { state in
-            guard !state.isShutDown else { return [] as [(supervisor: PoolSupervisor, pool: Pool)] }
-            return state.supervisors.indices.compactMap { index in
-                guard let pool = lists[state.supervisors[index].shared.settings.name],
-                    pool.isSame(as: state.configuration.pools[index]), pool != state.configuration.pools[index]
-                else { return nil }
-                state.configuration.pools[index] = pool
-                return (state.supervisors[index], pool)
-            }
+            state.isShutDown ? [] : pools.compactMap { pool in state.change(pool).map { (supervisor: $0, pool: pool) } }
         }
         guard !changed.isEmpty else { return }
         // The control loop runs until the node has ended.
@@ -33,14 +25,5 @@ extension ProxyServer {
         }.get()
         // The lists were sent to each event loop before this, so all have them when this returns.
         _ = await self.heartbeat()
-    }
-}
-
-extension Pool {
-    /// Whether nothing but the backends differs.
-    func isSame(as other: Pool) -> Bool {
-        var other = other
-        (other.backends, other.sources) = (self.backends, self.sources)
-        return self == other
     }
 }

@@ -85,8 +85,7 @@ extension ProxyServer {
         // First checks may have had their results before an event loop had the pools.
         try await self.controlLoop.submit { for supervisor in new { supervisor.update() } }.get()
         self.state.withLockedValue { state in
-            state.configuration = configuration
-            state.supervisors = supervisors
+            state.serve(configuration, by: supervisors)
             state.listeners = plan.kept
         }
         self.maps.keep(configuration)
@@ -266,14 +265,18 @@ private struct ListChange: Sendable {
 
 /// The pools before a reload, found by name: with thousands of them a search for each would take most of the time.
 private struct FormerPools: Sendable {
-    private let pools: [String: (pool: Pool, supervisor: PoolSupervisor)]
+    private let pools: [Pool]
+    private let supervisors: [PoolSupervisor]
+    private let indices: [String: Int]
 
     init(_ state: ProxyServer.State) {
-        let pairs = zip(state.configuration.pools, state.supervisors)
-        self.pools = Dictionary(uniqueKeysWithValues: pairs.map { ($0.name, ($0, $1)) })
+        (self.pools, self.supervisors) = (state.configuration.pools, state.supervisors)
+        self.indices = state.poolIndices
     }
 
-    subscript(name: String) -> (pool: Pool, supervisor: PoolSupervisor)? { self.pools[name] }
+    subscript(name: String) -> (pool: Pool, supervisor: PoolSupervisor)? {
+        self.indices[name].map { (self.pools[$0], self.supervisors[$0]) }
+    }
 
     /// The pool that a supervisor has now; nil for a new one.
     func pool(of supervisor: PoolSupervisor) -> Pool? {
@@ -285,6 +288,7 @@ private struct FormerPools: Sendable {
     /// A backend that keeps its name and gets another address cannot be checked beside the old one.
     func supervisor(for pool: Pool) -> PoolSupervisor? {
         guard let former = self[pool.name], pool.isSame(as: former.pool) else { return nil }
+        if pool.backends == former.pool.backends { return former.supervisor }
         let addresses = Dictionary(
             former.pool.backends.map { ($0.name, $0.address) },
             uniquingKeysWith: { first, _ in first }

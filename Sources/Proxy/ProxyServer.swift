@@ -62,13 +62,15 @@ package final class ProxyServer: Sendable {
 
     /// What is served and what is open; changed by ``start()``, a reload and the end.
     struct State {
-        var configuration: Configuration { didSet { self.describedListeners = nil } }
+        private(set) var configuration: Configuration
         /// nil until somebody asks.
-        var describedListeners: [ListenerReport]?
+        private var describedListeners: [ListenerReport]?
         /// In the configuration's order.
-        var supervisors: [PoolSupervisor] { didSet { self.judgedPools = nil } }
+        private(set) var supervisors: [PoolSupervisor]
         /// nil until somebody asks.
-        var judgedPools: [PoolShared]?
+        private var judgedPools: [PoolShared]?
+        /// By name.
+        private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
         /// Sockets that are bound and from which nobody accepts yet.
         var bound: [BoundListener] = []
@@ -79,6 +81,31 @@ package final class ProxyServer: Sendable {
         /// The source of all random choices made later.
         var random: FastGenerator
         var isShutDown = false
+
+        init(configuration: Configuration, supervisors: [PoolSupervisor], random: FastGenerator) {
+            (self.configuration, self.supervisors, self.random) = (configuration, supervisors, random)
+            self.poolIndices = Self.indices(of: configuration.pools)
+        }
+
+        /// Notes what a reload has put in force.
+        mutating func serve(_ configuration: Configuration, by supervisors: [PoolSupervisor]) {
+            (self.configuration, self.supervisors) = (configuration, supervisors)
+            (self.describedListeners, self.judgedPools) = (nil, nil)
+            self.poolIndices = Self.indices(of: configuration.pools)
+        }
+
+        private static func indices(of pools: [Pool]) -> [String: Int] {
+            Dictionary(uniqueKeysWithValues: pools.indices.map { (pools[$0].name, $0) })
+        }
+
+        /// Notes a pool's other backends, and returns its supervisor; nil where they are the same, or more than they differs.
+        mutating func change(_ pool: Pool) -> PoolSupervisor? {
+            guard let index = self.poolIndices[pool.name], pool.isSame(as: self.configuration.pools[index]),
+                pool != self.configuration.pools[index]
+            else { return nil }
+            self.configuration.pools[index] = pool
+            return self.supervisors[index]
+        }
 
         /// What the event loops share of each pool, in the configuration's order.
         var pools: [PoolShared] { self.supervisors.map(\.shared) }
@@ -95,8 +122,9 @@ package final class ProxyServer: Sendable {
 
         /// What the configuration says of listeners, for reports.
         mutating func describeListeners() -> [ListenerReport] {
-            let (configuration, pools) = (self.configuration, self.configuration.pools.map(\.name))
-            let all = self.describedListeners ?? configuration.listeners.map { ListenerReport($0, pools: pools) }
+            if let all = self.describedListeners { return all }
+            let pools = self.configuration.pools.map(\.name)
+            let all = self.configuration.listeners.map { ListenerReport($0, pools: pools) }
             self.describedListeners = all
             return all
         }

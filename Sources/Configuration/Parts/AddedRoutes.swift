@@ -67,7 +67,12 @@ struct AddedRoutes {
         var rest = last
         // The others change its place, and differ from node to node.
         rest?.countedAs = "\(first.count)"
-        return first + added.sorted { $0.rank < $1.rank }.map(\.route) + [rest].compactMap(\.self)
+        var routes = first
+        routes.reserveCapacity(first.count + added.count + 1)
+        // Routes are large, so that their indices are sorted.
+        for index in added.indices.sorted(by: { added[$0].rank < added[$1].rank }) { routes.append(added[index].route) }
+        if let rest { routes.append(rest) }
+        return routes
     }
 
     /// Adds a route of an object that is younger than those before it; gives why it, or a host of it, is left out.

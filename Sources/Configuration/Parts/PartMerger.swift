@@ -2,10 +2,12 @@
 ///
 /// It remembers what it has read, so that a change costs what has changed, besides putting the routes in their order.
 package struct PartMerger {
-    /// A part, and what it has been read as.
-    private struct Known {
-        var part: ConfigurationPart
-        var content: PartContent
+    /// A part, and what it has been read as; an object, so that the tables before and after a change have it in common.
+    private final class Known: Sendable {
+        let part: ConfigurationPart
+        let content: PartContent
+
+        init(_ part: ConfigurationPart, _ content: PartContent) { (self.part, self.content) = (part, content) }
     }
 
     /// Pools of a node, the added ones included.
@@ -47,16 +49,16 @@ package struct PartMerger {
         self.listeners = listeners
         var next = [String: Known](minimumCapacity: parts.count)
         var whole = Whole(configuration: file, routes: routes, poolNames: Set(file.pools.map(\.name)))
-        let order = parts.indices.sorted {
-            (parts[$0].created, parts[$0].origin) < (parts[$1].created, parts[$1].origin)
-        }
+        whole.configuration.pools.reserveCapacity(file.pools.count + parts.count)
+        let ages = parts.map { ($0.created, $0.origin) }
+        let order = parts.indices.sorted { ages[$0] < ages[$1] }
         for part in order.lazy.map({ parts[$0] }) {
             guard let open = listeners[part.source] else { continue }
-            let content =
-                known[part.origin].flatMap { $0.part == part ? $0.content : nil }
-                ?? PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile)
-            next[part.origin] = Known(part: part, content: content)
-            whole.add(content, of: part)
+            let read =
+                known[part.origin].flatMap { $0.part == part ? $0 : nil }
+                ?? Known(part, PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile))
+            next[part.origin] = read
+            whole.add(read.content, of: part)
         }
         known = next
         whole.finish()

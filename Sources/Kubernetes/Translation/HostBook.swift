@@ -12,7 +12,8 @@ struct HostBook {
     private var hasWiderRoutes = false
 
     init(_ all: [ServedIngress], source: KubernetesSource) {
-        let order = all.indices.sorted { (all[$0].created, all[$0].key) < (all[$1].created, all[$1].key) }
+        let ages = all.map { ($0.created, $0.key) }
+        let order = all.indices.sorted { ages[$0] < ages[$1] }
         ingresses = order.map { all[$0] }
         self.source = source
         for (index, served) in ingresses.enumerated() {

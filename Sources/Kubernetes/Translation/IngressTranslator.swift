@@ -13,13 +13,23 @@ struct IngressTranslator: Sendable {
         var served: [String] = []
     }
 
+    /// An Ingress as it was translated; an object, so that the tables of two translations have it in common.
+    private final class Translated: Sendable {
+        let surroundings: IngressSurroundings
+        let site: IngressSite.Outcome
+
+        init(_ surroundings: IngressSurroundings, _ site: IngressSite.Outcome) {
+            (self.surroundings, self.site) = (surroundings, site)
+        }
+    }
+
     private let source: KubernetesSource
     /// Whether Services and Secrets are known, so that one that is not there is missing.
     private let knowsAll: Bool
     /// Gives what is wrong with a PCRE2 expression.
     private let checkRegex: @Sendable (String) -> String?
     /// By key.
-    private var known: [String: (surroundings: IngressSurroundings, site: IngressSite.Outcome)] = [:]
+    private var known: [String: Translated] = [:]
     private var listeners: [IngressSite.Listener] = []
 
     init(_ source: KubernetesSource, knowsAll: Bool = true, checkRegex: @escaping @Sendable (String) -> String?) {
@@ -41,13 +51,15 @@ struct IngressTranslator: Sendable {
         let book = HostBook(Array(all), source: source)
         var outcome = operatorsParts(objects)
         let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
+        outcome.state.parts.reserveCapacity(outcome.state.parts.count + book.ingresses.count)
         for served in book.ingresses {
             var surroundings = book.surroundings(of: served, defaults: defaults)
             if knowsAll { surroundings.lookUp(in: objects) }
-            let site: IngressSite.Outcome =
-                reusable[served.key].flatMap { $0.surroundings == surroundings ? $0.site : nil }
-                ?? self.site(of: surroundings)
-            known[served.key] = (surroundings, site)
+            let translated =
+                reusable[served.key].flatMap { $0.surroundings == surroundings ? $0 : nil }
+                ?? Translated(surroundings, self.site(of: surroundings))
+            known[served.key] = translated
+            let site = translated.site
             outcome.state.parts.append(site.part)
             outcome.state.faults += site.faults
             outcome.ports.formUnion(site.ports)
