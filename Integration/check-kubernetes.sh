@@ -4,7 +4,8 @@
 # network of its own. One line a check. Needs root.
 #
 #   Integration/check-kubernetes.sh [--scale]
-#   --scale    measures a node with 5,000 Ingresses and 20,000 endpoints in place of the checks: 5 minutes
+#   --scale    measures a node with 5,000 Ingresses and 20,000 endpoints in place of the checks, and fails from 15 % of a
+#              core or 200 MB on: 5 minutes on a quiet machine
 #
 #   APUS       the program to check; default: built from this repository
 #   APUS_KEEP  set it to keep the folder with configurations and logs

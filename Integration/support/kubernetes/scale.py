@@ -16,6 +16,8 @@ COUNT = int(os.environ.get("APUS_INGRESSES", 5000))
 # Of each Ingress's Service.
 ENDPOINTS = 4
 SECONDS = 30
+# The goals: per cent of a core, and megabytes that are resident.
+SHARE_MAX, MEMORY_MAX = 15, 200
 WORK, APUS, PACKAGING = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3])
 expect = Checks()
 
@@ -35,7 +37,7 @@ def create(plane, number):
 
 
 def measure(pod, what, change):
-    """Makes ten changes a second, and prints what the node needs meanwhile."""
+    """Makes ten changes a second, and compares what the node needs meanwhile with the goals."""
     clock = ~pod.process.pid << 3 | 2
     used, begin = time.clock_gettime(clock), time.monotonic()
     memory = 0
@@ -45,7 +47,8 @@ def measure(pod, what, change):
         status = pathlib.Path(f"/proc/{pod.process.pid}/status").read_text()
         memory = max(memory, int(re.search(r"VmRSS:\s+(\d+)", status)[1]) * 1024 / 1e6)
     share = 100 * (time.clock_gettime(clock) - used) / (time.monotonic() - begin)
-    print(f"        {what}: {share:.1f} % of a core, at most {memory:.0f} MB", flush=True)
+    expect(f"{what}: {share:.1f} % of a core", share < SHARE_MAX, f"the goal is less than {SHARE_MAX} %")
+    expect(f"  and at most {memory:.0f} MB", memory < MEMORY_MAX, f"the goal is less than {MEMORY_MAX} MB")
 
 
 def main():
