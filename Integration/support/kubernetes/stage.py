@@ -109,8 +109,8 @@ class ControlPlane:
         run("etcdctl", "compact", status[0]["Status"]["header"]["revision"])
 
     def send(self, method, path, body=None):
-        # A connection is kept for each thread, until its server has ended.
-        if getattr(self.local, "server", None) is not self.server:
+        # A connection is kept for each thread, until its server has ended or may close it for being idle.
+        if getattr(self.local, "server", None) is not self.server or time.monotonic() - self.local.used > 30:
             self.local.connection = http.client.HTTPSConnection(HOST, self.port, context=UNVERIFIED, timeout=60)
         self.local.server = None
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
@@ -118,7 +118,7 @@ class ControlPlane:
         self.local.connection.request(method, path, None if body is None else json.dumps(body), fields)
         answer = self.local.connection.getresponse()
         content = answer.read()
-        self.local.server = self.server
+        self.local.server, self.local.used = self.server, time.monotonic()
         return answer.status, content
 
     def ask(self, method, path, body=None):
