@@ -98,4 +98,45 @@ import Testing
             imported.yaml.contains("cors: {origins: [\"https://app.example\"], methods: [GET, PUT], headers: [accept]}")
         )
     }
+
+    private static let verified = "transport_socket: {typed_config: {common_tls_context: {validation_context: CHECKS}}}"
+
+    @Test(
+        "fields within the parts of a cluster are named",
+        arguments: [
+            ("health_checks: [{http_health_check: {path: /, receive: []}}]", "receive"),
+            ("outlier_detection: {success_rate_minimum_hosts: 3}", "success_rate_minimum_hosts"),
+            ("circuit_breakers: {thresholds: [{max_retries: 3}]}", "max_retries"),
+            ("load_assignment: {endpoints: [{lb_endpoints: [{health_status: DRAINING}]}]}", "health_status"),
+            ("transport_socket: {typed_config: {common_tls_context: {tls_params: {ecdh_curves: []}}}}", "ecdh_curves"),
+            (verified.replacing("CHECKS", with: "{verify_certificate_spki: [a]}"), "verify_certificate_spki"),
+        ]
+    )
+    func partsOfClusters(part: String, field: String) throws {
+        let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
+        #expect(imported.outcome.remarks.map(\.directive) == [field])
+    }
+
+    @Test func reasonsAndFieldsOfRetriesAreNamed() throws {
+        let policy = "{retry_on: \"5xx,unavailable\", retry_back_off: {base_interval: 1s}}"
+        let imported = try imported("[{match: {prefix: /}, route: {cluster: a, retry_policy: \(policy)}}]")
+        #expect(Set(imported.outcome.remarks.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
+    }
+
+    @Test(arguments: ["{filename: /gone/ca.pem}", "{inline_string: a}"])
+    func aPoolWithoutItsAuthoritiesTrustsNobody(authorities: String) throws {
+        let part = Self.verified.replacing("CHECKS", with: "{trusted_ca: \(authorities)}")
+        let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
+        #expect(imported.yaml.contains("tls: {server_name: ca-missing.invalid}"), "\(imported.yaml)")
+    }
+
+    @Test func aRawBufferIsNoTLS() throws {
+        let part = "transport_socket: {name: envoy.transport_sockets.raw_buffer, typed_config: {}}"
+        let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
+        #expect(!imported.yaml.contains("tls"), "\(imported.yaml)")
+    }
+
+    private static func cluster(with part: String) -> String {
+        "[{name: a, hosts: [{socket_address: {address: 10.0.0.1, port_value: 80}}], \(part)}]"
+    }
 }

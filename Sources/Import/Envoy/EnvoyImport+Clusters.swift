@@ -159,11 +159,18 @@ extension EnvoyImport {
         guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()
+        let checks = common.flatMap(validation)
         // Without authorities Envoy verifies no certificate.
-        if let authorities = common.flatMap(validation)?["trusted_ca", "filename"]?.text {
-            tls["ca"] = authorities.hasPrefix("/etc/ssl/certs/ca-") ? nil : .text(authorities)
+        if let authorities = checks?["trusted_ca"] {
+            // Where they are in no file, the missing one keeps the pool from trusting others.
+            let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
+            tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") ? nil : .text(file)
         } else {
             tls["verify"] = "false"
+        }
+        for entry in checks?.entries ?? [] where entry.key != "trusted_ca" {
+            let advice = "a backend's certificate is verified by tls.ca and tls.server_name alone"
+            pool.comments.append(remarks.add(.missing, entry.key, at: place(entry.line), advice))
         }
         tls["server_name"] = context["sni"]?.text.map { .text($0) }
         let pair = common?["tls_certificates"]?.elements.first

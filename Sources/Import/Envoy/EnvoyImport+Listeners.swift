@@ -11,7 +11,7 @@ extension EnvoyImport {
         var comments = account(document, "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
-            let advice = "it is left out: write one with protocol: udp, or let clients of HTTP/3 speak HTTP/2"
+            let advice = "it is left out: write one with protocol: udp, or http3: true for the listener with TLS"
             comments.append(remarks.add(.missing, "listener for UDP", at: place(document.line), advice))
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
@@ -224,12 +224,18 @@ extension EnvoyImport {
         let config = filter["typed_config"] ?? filter["config"]
         switch EnvoyTable.filters[name] {
         case .structure, .key:
+            if let config, EnvoyTable.parts[name] != nil { listener.comments += account(config, name) }
+            if let passes = config?["pass_through_mode"], passes.isTrue {
+                remarks.add(.changed, "pass_through_mode", at: place(passes.line), "Apus answers 200 by itself")
+            }
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
                 listener.settings["limits.body_size"] = .text(ForeignQuantity.written(bytes: size))
             }
             if let bucket = config?["token_bucket"],
                 let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
             {
+                let advice = "the limit holds for all requests, whatever share filter_enabled and filter_enforced name"
+                remarks.add(.changed, "token_bucket", at: place(bucket.line), advice)
                 listener.settings["rate_limit.requests"] = .text(tokens)
                 listener.settings["rate_limit.per"] = bucket["fill_interval"]?.duration
                 listener.settings["rate_limit.burst"] = bucket["max_tokens"]?.text.map { .text($0) }

@@ -258,7 +258,8 @@ extension EnvoyImport {
             case "retriable-4xx": reasons.append("409")
             case "retriable-status-codes":
                 reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
-            default: break
+            default:
+                remarks.add(.missing, "retry_on: \(reason)", at: place(policy.line), "it is no reason to try again")
             }
         }
         var settings = Settings()

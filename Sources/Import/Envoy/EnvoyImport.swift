@@ -13,7 +13,9 @@ extension Document {
     }
     /// The settings for TLS of a chain of filters or of a cluster, by any of their names.
     var tlsContext: Document? {
-        self["transport_socket", "typed_config"] ?? self["tls_context"] ?? self["hidden_envoy_deprecated_tls_context"]
+        if self["transport_socket", "name"]?.text?.hasSuffix("raw_buffer") ?? false { return nil }
+        return self["transport_socket", "typed_config"] ?? self["tls_context"]
+            ?? self["hidden_envoy_deprecated_tls_context"]
     }
     /// Whether it is `true`.
     var isTrue: Bool { text == "true" }
@@ -116,19 +118,17 @@ final class EnvoyImport {
     /// The place of a line in the current file.
     func place(_ line: Int) -> Place { Place(file: file, line: line) }
 
-    /// Reports the fields of a message that are not simply carried over; returns the comments to write in their place.
+    /// Reports the fields of a message and of its parts that are not simply carried over; returns the comments to write in
+    /// their place.
     func account(_ document: Document, _ message: String) -> [String] {
-        let entries = document.entries.filter { $0.key != "@type" }
-        return remarks.add(
-            entries.compactMap {
-                Rule.remark(
-                    EnvoyTable.rule(for: $0.key, of: message),
-                    $0.key,
-                    [$0.document.text ?? ""],
-                    at: place($0.line)
-                )
+        document.entries.filter { $0.key != "@type" }.flatMap { entry in
+            let rule = EnvoyTable.rule(for: entry.key, of: message)
+            if let remark = Rule.remark(rule, entry.key, [entry.document.text ?? ""], at: place(entry.line)) {
+                return remarks.add([remark])
             }
-        )
+            guard let part = EnvoyTable.part(entry.key, of: message) else { return [] }
+            return entry.document.elements.flatMap { account($0, part) }
+        }
     }
 
     /// An address in Apus's form, and its port.

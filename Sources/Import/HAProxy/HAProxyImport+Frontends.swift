@@ -26,7 +26,7 @@ extension HAProxyImport {
         for line in section.all("bind") where HAProxyBind.all(line.arguments).isEmpty {
             let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
             let advice =
-                isQUIC ? "clients speak HTTP/2 instead" : "Apus listens on addresses with a port, and on Unix sockets"
+                isQUIC ? Conversion.http3Advice : "Apus listens on addresses with a port, and on Unix sockets"
             remarks.add(isQUIC ? .changed : .missing, line.text, at: line.place, advice)
         }
         let kind = section.listenerKind

@@ -55,14 +55,27 @@ extension Site {
         for listener in listeners where listener.kind != .http && listener.routes.isEmpty {
             comments += ["\(listener.name) on \(listener.address) is left out:"] + listener.comments
         }
-        for index in pools.indices {
-            for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
-                guard let path = pools[index].settings[key]?.text, !isThere(path) else { continue }
-                (pools[index].settings[key], pools[index].settings[other]) = (nil, nil)
-                tell(path, "pool \(pools[index].name) goes without it")
-                pools[index].comments.append("FILE MISSING: \(key): \(path)")
-                if pools[index].settings["tls"] == nil { pools[index].settings["tls.verify"] = "true" }
+        for index in pools.indices { pools[index].leaveOutFiles(where: { !isThere($0) }, tell) }
+    }
+}
+
+extension Site.Pool {
+    /// No authority issues a certificate for this name.
+    private static let nobody: Setting = "ca-missing.invalid"
+
+    /// Leaves out files for TLS that are missing; without its authorities the pool trusts no backend.
+    fileprivate mutating func leaveOutFiles(where isMissing: (String) -> Bool, _ tell: (String, String) -> Void) {
+        for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
+            guard let path = settings[key]?.text, isMissing(path) else { continue }
+            (settings[key], settings[other]) = (nil, nil)
+            comments.append("FILE MISSING: \(key): \(path)")
+            if key == "tls.ca", settings["tls.verify"]?.text != "false" {
+                tell(path, "pool \(name) trusts no backend: put it there and import again")
+                settings["tls.server_name"] = Self.nobody
+            } else {
+                tell(path, "pool \(name) goes without it")
             }
+            if settings["tls"] == nil { settings["tls.verify"] = "true" }
         }
     }
 }

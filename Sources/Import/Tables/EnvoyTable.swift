@@ -2,8 +2,9 @@
 enum EnvoyTable {
     /// The rule for a field of a message; nil for one that is not known.
     static func rule(for field: String, of message: String) -> Rule? {
-        if structure[message]?.contains(field) ?? false { return .structure }
-        return different["\(message).\(field)"] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
+        if (structure[message] ?? parts[message])?.contains(field) ?? false { return .structure }
+        let path = "\(message).\(field)"
+        return different[path] ?? differentParts[path] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
     }
 
     private static let own = "Apus chooses this itself"

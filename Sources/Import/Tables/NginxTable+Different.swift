@@ -50,7 +50,7 @@ extension NginxTable {
         "add_trailer": .missing("trailers go on as they are"),
         "userid": on(.missing("clients get no cookie of nginx's; let the backend set one")),
         "post_action": .missing("write mirror for the route"),
-        "http3": on(.changed("clients speak HTTP/2 instead")),
+        "http3": on(.changed(Conversion.http3Advice)),
         "modsecurity": .with(["off"], .unneeded("off is what Apus does"), else: .refused(filter)),
         "ssl_ocsp": .with(
             ["off"],
@@ -142,6 +142,6 @@ extension NginxTable {
         ("perl", .missing(code)), ("js_", .missing(code)), ("lua_", .missing(code)), ("lua", .missing(code)),
         ("geoip", .missing("Apus knows no countries; write a map with their networks")),
         ("opentelemetry", .missing(spans)), ("opentracing", .missing(spans)), ("otel_", .missing(spans)),
-        ("quic_", .unneeded("clients speak HTTP/2 instead")), ("http3_", .unneeded("clients speak HTTP/2 instead")),
+        ("quic_", .unneeded(Conversion.http3Advice)), ("http3_", .unneeded(Conversion.http3Advice)),
     ]
 }

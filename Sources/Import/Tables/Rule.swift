@@ -60,6 +60,8 @@ struct Conversion: Sendable {
     static let attemptMax = 5
     /// What is said where another program tries more often.
     static let attemptAdvice = "a request is tried \(attemptMax) times at most, the first one included"
+    /// What is said of HTTP/3, which needs a port for UDP that the package does not hold by itself.
+    static let http3Advice = "clients speak HTTP/2 until you write http3: true for the listener"
 
     /// The first word as it is.
     static let text = Self { $0.first.map { .text($0) } }

@@ -1,0 +1,73 @@
+// Messages that stand within others.
+
+extension EnvoyTable {
+    /// The name under which the fields of a field's value are listed; nil where they are not looked at one by one.
+    static func part(_ field: String, of message: String) -> String? {
+        ["\(message).\(field)", field].first { parts[$0] != nil }
+    }
+
+    /// Fields that are read, by the field that holds them, or by the name of the filter whose settings they are.
+    static let parts: [String: Set<String>] = [
+        "retry_policy": ["retry_on", "num_retries", "per_try_timeout", "retriable_status_codes"],
+        "hash_policy": ["header", "cookie", "query_parameter", "connection_properties"],
+        "hash_policy.cookie": ["name"],
+        "hash_policy.header": ["header_name"],
+        "request_mirror_policies": ["cluster", "runtime_fraction"],
+        "common_http_protocol_options": ["idle_timeout"],
+        "access_log": ["name", "typed_config", "config"],
+
+        "load_assignment": ["cluster_name", "endpoints"],
+        "endpoints": ["lb_endpoints", "locality", "priority"],
+        "lb_endpoints": ["endpoint", "load_balancing_weight"],
+        "endpoint": ["address"],
+        "health_checks": [
+            "http_health_check", "grpc_health_check", "tcp_health_check", "interval", "timeout", "healthy_threshold",
+            "unhealthy_threshold",
+        ],
+        "http_health_check": ["method", "path", "host", "expected_statuses"],
+        "grpc_health_check": ["service_name"],
+        "outlier_detection": [
+            "consecutive_5xx", "consecutive_gateway_failure", "base_ejection_time", "max_ejection_time",
+            "max_ejection_percent",
+        ],
+        "circuit_breakers": ["thresholds"],
+        "thresholds": ["max_requests", "max_pending_requests", "priority"],
+        "common_lb_config": ["healthy_panic_threshold"],
+        "slow_start_config": ["slow_start_window"],
+
+        "transport_socket": ["name", "typed_config"],
+        "transport_socket.typed_config": context, "tls_context": context,
+        "common_tls_context": [
+            "tls_certificates", "tls_certificate_sds_secret_configs", "tls_params", "alpn_protocols",
+            "validation_context", "validation_context_sds_secret_config", "combined_validation_context",
+        ],
+        "tls_certificates": ["certificate_chain", "private_key"],
+        "tls_params": ["tls_minimum_protocol_version"],
+
+        "router": [],
+        "buffer": ["max_request_bytes"],
+        "local_ratelimit": ["token_bucket", "filter_enabled", "filter_enforced"],
+        "health_check": ["headers", "pass_through_mode"],
+        "compressor": ["compressor_library"],
+        "gzip": [],
+        "basic_auth": ["users"],
+        "jwt_authn": ["providers", "rules", "requirement_map", "filter_state_rules"],
+    ]
+
+    private static let context: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
+    private static let ciphers = Rule.changed("Apus has its own list")
+
+    /// Fields of these messages that are not carried over, where there is more to say than that.
+    static let differentParts: [String: Rule] = [
+        "retry_policy.retry_back_off": .changed("a request is tried again without a pause"),
+        "retry_policy.retry_host_predicate": .changed("a request is tried again at another backend, if there is one"),
+        "hash_policy.cookie.ttl": .missing("no cookie is set: write sticky for the pool"),
+        "access_log.filter": .changed("all requests are logged"),
+        "lb_endpoints.health_status": .changed("the backend gets requests: take it out of the pool, or drain it"),
+        "endpoint.health_check_config": .missing("checks go to the backend's own port: write health_check.port"),
+        "outlier_detection.interval": .changed("a backend is ejected at the failure that reaches the limit"),
+        "thresholds.max_connections": .missing("write max_connections for the pool"),
+        "tls_params.cipher_suites": ciphers, "tls_params.ecdh_curves": ciphers,
+        "tls_params.tls_maximum_protocol_version": .changed("TLS 1.3 is spoken, too"),
+    ]
+}
