@@ -47,6 +47,11 @@ shim() {
 # Instances do not drain, since systemd kills them.
 broken_scale_out() { unit_line 'KillSignal=SIGKILL'; }
 broken_upgrade() { unit_line 'KillSignal=SIGKILL'; }
+# Packets of HTTP/3 do not pass between hosts, from when the scenario makes its file to download.
+broken_quic() {
+    # shellcheck disable=SC2016
+    shim host1 seq 'iptables -A INPUT -p udp --dport 8443 -s 10.231.72.0/24 -j DROP; exec /usr/bin/seq "$@"'
+}
 # Nobody starts an instance again that died.
 broken_deaths() { unit_line 'Restart=no'; }
 # The partition never heals.
@@ -128,7 +133,7 @@ start_hosts() {
 
 mend() {
     start_hosts
-    on_all "rm -f /etc/systemd/system/apus@.service.d/broken.conf $SHIM/iptables $SHIM/apus && systemctl daemon-reload
+    on_all "rm -f /etc/systemd/system/apus@.service.d/broken.conf $SHIM/iptables $SHIM/apus $SHIM/seq && systemctl daemon-reload
         if test -e /opt/scene/whole.yaml; then mv /opt/scene/whole.yaml /opt/scene/apus.yaml; fi
         iptables --flush INPUT && iptables --flush OUTPUT
         # Running nodes may still have the earlier configuration.

@@ -21,7 +21,7 @@ source "$HERE/lib.sh"
 
 PYTHON_HOME=${TMPDIR:-/tmp}/apus-aioquic
 require_packages "${APUS_PEER_PACKAGES[@]}" chromium chromium-driver mmdebstrap ngtcp2-client
-require_python "$PYTHON_HOME" aioquic==1.9.3
+require_python "$PYTHON_HOME" "$APUS_AIOQUIC"
 build_apus
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"

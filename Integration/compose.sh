@@ -59,12 +59,16 @@ newest_package() {
 
 # Layers that did not change come from the engine's cache.
 make_images() {
-    local context=$SCRATCH/context target base
+    local context=$SCRATCH/context target base python
     base=$(require_host_image)
     rm -rf "$context"
     mkdir -p "$context/packages"
     cp -R "$SCENE/scene" "$SCENE/images/Dockerfile" "$context/"
     cp "$APUS_ROOT/Integration/support/gossip_attacker.py" "$context/scene/"
+    cp "$APUS_ROOT"/Integration/support/http3/{client,relay}.py "$context/scene/"
+    python=$(docker run --rm --network none --entrypoint python3 "$base" --version)
+    require_python "$SCRATCH/python" --target "$context/python" --python-version "${python#Python }" --only-binary :all: \
+        --no-compile "$APUS_AIOQUIC"
     cp --preserve=timestamps "$DEB" "$context/packages/apus.deb"
     cp --preserve=timestamps "$(type -P pebble)" "$context/pebble"
     for target in tools host; do

@@ -11,6 +11,8 @@ APUS_BUILD_PACKAGES=(
 )
 # shellcheck disable=SC2034 # used by the scripts that source this file
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
+# shellcheck disable=SC2034
+APUS_AIOQUIC=aioquic==1.9.3
 
 # Debian installs servers in folders that are not in an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin

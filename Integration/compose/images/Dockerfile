@@ -5,6 +5,9 @@ ARG BASE
 FROM ${BASE} AS tools
 LABEL apus.compose=tools
 COPY pebble /usr/local/bin/pebble
+# aioquic, which Debian 12 has not.
+COPY python /opt/python
+ENV PYTHONPATH=/opt/python
 COPY scene /opt/scene
 # In place of the host's entry point, which boots systemd. With an empty one, the engine would never take the image from its
 # cache.

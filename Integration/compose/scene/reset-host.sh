@@ -14,6 +14,12 @@ if ! cmp --quiet /opt/scene/apus.yaml /etc/apus/apus.yaml; then
     cp /opt/scene/apus.yaml /etc/apus/apus.yaml
     changed="$changed configuration"
 fi
+if [ -e /etc/systemd/system/apus-quic.socket ]; then
+    rm -f /etc/systemd/system/apus-quic*.socket /etc/systemd/system/apus@.service.d/quic*.conf
+    systemctl daemon-reload
+    systemctl stop 'apus-quic*.socket'
+    changed="$changed ports"
+fi
 if [ -n "$changed" ]; then
     echo "$changed"
     systemctl restart apus@1.service apus@2.service

@@ -13,10 +13,9 @@ import socket
 import subprocess
 import sys
 import tempfile
-import threading
 import types
 
-from client import NAME, PATIENCE, Client, Ended
+from client import NAME, PATIENCE, Client, Ended, under_load
 from relay import Relay
 
 WORK = pathlib.Path(sys.argv[1])
@@ -189,27 +188,8 @@ def strays(port, other_port, other_listener_port):
 
 
 def load(port):
-    """Asks over eight connections until standard input ends, and makes a new one where the server says GOAWAY."""
-    results, is_over = [], threading.Event()
-
-    def ask():
-        while not is_over.is_set():
-            with Client(port) as client:
-                try:
-                    for _ in range(40):
-                        results.append(client.ask("/instance").status)
-                        if client.frames.is_leaving or is_over.wait(0.02):
-                            break
-                except Ended as reason:
-                    results.append(str(reason))
-
-    threads = [threading.Thread(target=ask) for _ in range(8)]
-    for thread in threads:
-        thread.start()
-    sys.stdin.read()
-    is_over.set()
-    for thread in threads:
-        thread.join()
+    """Asks over eight connections until standard input ends."""
+    results = under_load([port] * 8, "/instance", sys.stdin.read)
     failed = [result for result in results if result != 200]
     expect(f"instances restart one after another under load: {len(results)} requests, failed: {failed}", results and not failed)
 

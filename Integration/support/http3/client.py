@@ -3,6 +3,7 @@
 import select
 import socket
 import ssl
+import threading
 import time
 
 from aioquic.h3.connection import FrameType, H3Connection
@@ -14,6 +15,11 @@ from aioquic.quic.events import HandshakeCompleted, StreamReset
 NAME = "check.example"
 # Seconds after which something is taken never to happen.
 PATIENCE = 60
+
+
+def place(server):
+    """The address of a server that is given by its address, or by its port on this host."""
+    return ("127.0.0.1", server) if isinstance(server, int) else server
 
 
 class Ended(Exception):
@@ -40,15 +46,15 @@ class Frames(H3Connection):
 
 
 class Client:
-    def __init__(self, port, name=NAME, authority=None, ticket=None, certificate=None, first_version=None):
-        """Begins to connect to a port of this host; without `authority`, a file, any certificate is believed."""
+    def __init__(self, server, name=NAME, authority=None, ticket=None, certificate=None, first_version=None):
+        """Begins to connect; without `authority`, a file, any certificate is believed."""
         settings = QuicConfiguration(alpn_protocols=["h3"], server_name=name, session_ticket=ticket, cafile=authority)
         settings.verify_mode = ssl.CERT_REQUIRED if authority else ssl.CERT_NONE
         if certificate:
             settings.load_cert_chain(certificate)
         if first_version:
             settings.supported_versions = [first_version, 1]
-        self.name, self.address, self.answers, self.tickets = name, ("127.0.0.1", port), {}, []
+        self.name, self.address, self.answers, self.tickets = name, place(server), {}, []
         self.handshake = self.end = None
         self.last_sent = b""
         self.socket = socket.socket(type=socket.SOCK_DGRAM)
@@ -124,3 +130,31 @@ class Client:
 
     def __exit__(self, *_):
         self.close()
+
+
+def under_load(servers, path, action):
+    """Asks over a connection to each server during an action; returns the status of each request, or why it has none.
+
+    A connection is made anew after some requests, and where the server says GOAWAY.
+    """
+    results, is_over = [], threading.Event()
+
+    def ask(server):
+        while not is_over.is_set():
+            with Client(server) as client:
+                try:
+                    for _ in range(40):
+                        results.append(client.ask(path).status)
+                        if client.frames.is_leaving or is_over.wait(0.02):
+                            break
+                except Ended as reason:
+                    results.append(str(reason))
+
+    threads = [threading.Thread(target=ask, args=[server]) for server in servers]
+    for thread in threads:
+        thread.start()
+    action()
+    is_over.set()
+    for thread in threads:
+        thread.join()
+    return results

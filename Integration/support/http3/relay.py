@@ -6,6 +6,8 @@ import socket
 import threading
 import time
 
+from client import place
+
 
 def bound(host):
     made = socket.socket(type=socket.SOCK_DGRAM)
@@ -19,14 +21,14 @@ class Relay(threading.Thread):
     """Passes datagrams between its own `port` and a server's.
 
     `loses(way, number)` says which are lost; `way` is "up" to the server or "down", and numbers begin with 1.
-    `moves` has triples: after so many datagrams of the server, those of the client come from a new port of an address and go to a port.
+    `moves` has triples: after so many datagrams of the server, those of the client come from a new port of an address and go to a server.
     `silence` is how many datagrams of the client are lost once the server has begun its handshake.
     """
 
     def __init__(self, target, delay=0.005, loses=lambda way, number: False, moves=(), silence=0):
         super().__init__(daemon=True)
-        self.target, self.delay, self.loses, self.moves = ("127.0.0.1", target), delay, loses, list(moves)
-        self.front, self.back = bound("127.0.0.1"), bound("127.0.0.1")
+        self.target, self.delay, self.loses, self.moves = place(target), delay, loses, list(moves)
+        self.front, self.back = bound("127.0.0.1"), bound("0.0.0.0")
         self.port = self.front.getsockname()[1]
         self.client, self.is_over, self.silence = None, False, silence
         self.numbers, self.bytes = collections.Counter(), collections.Counter()
@@ -80,5 +82,5 @@ class Relay(threading.Thread):
         if datagram[0] & 0x80:
             self.kinds.add("versions" if datagram[1:5] == bytes(4) else "retry" if datagram[0] & 0x30 == 0x30 else "handshake")
         if self.moves and self.numbers["down"] >= self.moves[0][0]:
-            _, source, port = self.moves.pop(0)
-            self.back, self.target = bound(source), ("127.0.0.1", port)
+            _, source, target = self.moves.pop(0)
+            self.back, self.target = bound(source), place(target)

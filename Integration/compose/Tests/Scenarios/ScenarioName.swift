@@ -18,6 +18,7 @@ enum ScenarioName: String, CaseIterable {
     case reload = "reload"
     case secure = "secure"
     case https = "https"
+    case quic = "quic"
     case webSockets = "websockets"
     case ownFront = "own-front"
     case restart = "restart"
