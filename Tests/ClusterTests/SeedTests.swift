@@ -6,20 +6,11 @@ import Testing
 
 @Suite("Seeds", .timeLimit(.minutes(3)))
 struct SeedTests {
-    /// An address of this test's own: on 127.0.0.1 another test's client may be given a free port before a node takes it.
-    private let host = "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255)).\(Int.random(in: 1...254))"
-
-    /// A port that nobody listens on.
-    private func freePort() async throws -> Int {
-        let wire = try await Wire.open()
-        let port = try #require(wire.address.port)
-        try await wire.close()
-        return port
-    }
+    private let host = Loopback.host()
 
     @Test("all seeds may be down at first")
     func downAtFirst() async throws {
-        let port = try await self.freePort()
+        let port = try await Loopback.freePort()
         let seed = ClusterSettings.Seed(host: self.host, port: port)
         let one = try TestNode("one", seeds: [seed])
         try await one.start()
@@ -36,7 +27,7 @@ struct SeedTests {
 
     @Test("seeds that the node's socket cannot reach do not make it the first of its cluster")
     func outOfReach() async throws {
-        let seed = ClusterSettings.Seed(host: "::1", port: try await self.freePort())
+        let seed = ClusterSettings.Seed(host: "::1", port: try await Loopback.freePort())
         let node = try TestNode("one", seeds: [seed])
         try await node.start()
         try await withNodes([node]) {
@@ -47,7 +38,7 @@ struct SeedTests {
 
     @Test("a node that is its only seed is joined at once; among other seeds it is left out")
     func ownSeed() async throws {
-        let port = try await self.freePort()
+        let port = try await Loopback.freePort()
         let own = ClusterSettings.Seed(host: self.host, port: port)
         let one = try TestNode("one", seeds: [own], bind: SocketAddress(ipAddress: self.host, port: port))
         try await one.start()
@@ -62,7 +53,7 @@ struct SeedTests {
 
     @Test("a node that meets itself behind another address finds that out")
     func ownSeedBehindTranslation() async throws {
-        let port = try await self.freePort()
+        let port = try await Loopback.freePort()
         // 127.0.0.2 leads to a wildcard socket as well, but here it is bound to, and another address advertised.
         let bind = try SocketAddress(ipAddress: "127.0.0.2", port: port)
         let node = try TestNode(

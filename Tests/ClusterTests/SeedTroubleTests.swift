@@ -50,10 +50,7 @@ struct SeedTroubleTests {
     func telling() async throws {
         let folder = try Folder()
         let key = try folder.writeKeys(1)
-        let wire = try await Wire.open()
-        let address = wire.address
-        try await wire.close()
-        let own = ClusterSettings.Seed(host: address.ipAddress ?? "", port: address.port ?? 0)
+        let own = ClusterSettings.Seed(host: Loopback.host(), port: try await Loopback.freePort())
         let stranger = try TestNode("stranger", seeds: [own], security: folder.writeKeys(2, name: "other.key"))
         let foreigner = try TestNode("foreigner", seeds: [own], security: key, cluster: "other")
         let careless = try TestNode("careless", seeds: [own])
@@ -65,7 +62,7 @@ struct SeedTroubleTests {
             "node",
             seeds: troubles.map(\.0),
             security: key,
-            bind: address,
+            bind: SocketAddress(ipAddress: own.host, port: own.port),
             lookup: Self.lookup
         )
         try await node.start()
