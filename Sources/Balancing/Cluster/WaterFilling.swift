@@ -259,7 +259,8 @@ package struct WaterFilling: Sendable {
             let level = WaterLevel.level(mass: mass, held: filled, weights: weights, vectors: vectors)
             for number in vectors {
                 let part = (weights[number] * level - filled[number]) / mass
-                shares[number] = part.replacing(with: 0, where: part .< 0)
+                // Minus zero must not stay either: its reciprocal would be the best score of all.
+                shares[number] = part.replacing(with: 0, where: .!(part .> 0))
             }
         }
     }

@@ -28,6 +28,21 @@ import Testing
         #expect(policy.targets == [0, level / 4, (2 * level - 1) / 4])
     }
 
+    /// The reciprocal of minus zero is minus infinity, the best score there is.
+    @Test func no_target_is_minus_zero_while_the_count_of_a_backend_that_is_down_fades() {
+        var policy = policy(["up", "down"])
+        policy.setWeights([1, 0])
+        for backend in 0..<2 { policy.recordHold(backend: backend, seconds: 0.001) }
+        policy.receive(report([0, 1]), from: "b", now: .zero)
+        let wrong = (0..<400).filter { step in
+            policy.receive(report([0, 0]), from: "c", now: .milliseconds(step))
+            policy.refresh(own: [1, 0], now: .milliseconds(step))
+            return policy.targets[1].sign == .minus
+        }
+        #expect(policy.isCoordinated)
+        #expect(wrong == [])
+    }
+
     @Test(arguments: 0..<50) func targets_sum_to_one_and_even_the_level(seed: UInt64) {
         var random = FastGenerator(seed: seed)
         var policy = policy()
