@@ -317,7 +317,8 @@ package final class Node: Sendable {
     private static func warn(ofUnused sockets: [InheritedSocket], by configuration: Configuration, logger: Logger) {
         var used = Set(configuration.listeners.compactMap(\.socket))
         if let socket = configuration.health?.socket { used.insert(socket) }
-        for socket in sockets where !used.contains(socket.name) {
+        // A port of HTTP/3 has many sockets of one name.
+        for socket in sockets where used.insert(socket.name).inserted {
             logger.warning("systemd passed a socket that nothing uses", metadata: ["socket": "\(socket.name)"])
         }
     }
