@@ -108,8 +108,12 @@ def interop(port, retry_port, other_port):
         case("a download goes on when a front sends the client to another host, and back", "/large",
              relay={"moves": [(300, "127.0.0.1", port), (600, "127.0.0.2", other_port), (1_500, "127.0.0.3", port)]})
         if name == "gtlsclient":
-            # The server stops marking its packets unless the client's counts come back, which aioquic does not send.
-            case("ecn", "/large", shows=lambda relay: set(relay.marks[len(relay.marks) // 2 :]) == {2})
+            case("ecn", "/large", shows=keeps_marking)
+
+
+def keeps_marking(relay):
+    """A server stops marking its packets for ECN unless the client's counts come back, which aioquic does not send."""
+    return set(relay.marks[len(relay.marks) // 2 :]) == {2}
 
 
 def requests(port):
@@ -213,13 +217,18 @@ def death(port, process):
 
 
 def browser(port, driver):
+    with Relay(port) as relay:
+        browse(port, driver, relay)
+
+
+def browse(port, driver, relay):
     sys.path.append(str(pathlib.Path(__file__).parent.parent))
     from browser import Browser
 
     key = (WORK / "site.spki").read_text().strip()
     options = [f"--host-resolver-rules=MAP {NAME} 127.0.0.1", f"--ignore-certificate-errors-spki-list={key}"]
     # Chromium follows Alt-Svc only for certificates of public authorities, and ports below 1024.
-    chromium = Browser(driver, WORK / "chromium", *options, f"--origin-to-force-quic-on={NAME}:{port}")
+    chromium = Browser(driver, WORK / "chromium", *options, f"--origin-to-force-quic-on={NAME}:{port},{NAME}:{relay.port}")
     chromium.open(f"https://{NAME}:{port}/small")
     protocol = chromium.run('return performance.getEntriesByType("navigation")[0].nextHopProtocol')
     expect(f"Chromium: a page comes by {protocol}", protocol == "h3" and "swift" in chromium.run("return document.body.innerText"))
@@ -231,6 +240,9 @@ def browser(port, driver):
         return [[upload, ...others].map((answer) => answer.status), [...protocols]];
     })()"""
     statuses, protocols = chromium.run(script)
+    chromium.open(f"https://{NAME}:{relay.port}/small")
+    size = chromium.run('return fetch("/large").then((answer) => answer.arrayBuffer()).then((bytes) => bytes.byteLength)')
+    expect("Chromium: ecn", size == len(LARGE) and keeps_marking(relay))
     chromium.close()
     expect("Chromium: a download and an upload arrive whole", statuses[0] == 201 and (WORK / "www/upload/chromium").read_bytes() == LARGE)
     expect(f"Chromium: errors and 200 requests at a time, by {protocols}", statuses[1:] == [404, 502] + [200] * 200 and protocols == ["h3"])
