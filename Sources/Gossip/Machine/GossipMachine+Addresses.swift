@@ -1,3 +1,5 @@
+import Base
+
 /// Which addresses members are reached at, this node included.
 extension GossipMachine {
     /// This node's addresses have changed: it announces them under the same identity, with a higher refutation counter.

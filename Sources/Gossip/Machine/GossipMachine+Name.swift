@@ -1,3 +1,5 @@
+import Base
+
 /// The state of this node while a node that started later has its name.
 struct Taking: Sendable {
     /// Whether the runner was told to start again under this name, with a later epoch.

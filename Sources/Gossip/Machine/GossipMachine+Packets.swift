@@ -1,3 +1,5 @@
+import Base
+
 extension GossipMachine {
     /// What the answer to a received packet depends on.
     private struct Packet {

@@ -1,3 +1,5 @@
+import Base
+
 /// Limits how often operators are told something, separately for each subject: messages that a stranger can cause at will must
 /// not suppress the others.
 struct NoteLimits: Sendable {

@@ -26,7 +26,7 @@ extension QUICEndpoint {
             case nil where home == self.home && (id.slot == self.slot || self.sockets.isFree(id.slot)), .gone:
                 return self.answer(.reset, by: way, now: now) { packet.writeReset(to: $0, key: key) }
             case .living(var address) where way.relay == nil && packet.datagram.count <= Self.forwardedMax:
-                guard self.allowances.forwards.take(now: now) else { return self.count(.limited) }
+                guard self.forwards.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
                 address.port = Int(home.port)
                 self.count(.forwarded)
                 let owner = ClientWay.Relay(address: address, slot: id.slot)

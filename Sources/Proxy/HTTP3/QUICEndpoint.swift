@@ -24,8 +24,10 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     let outlet: DatagramOutlet
     var identities = QUICIdentities()
     var relay: QUICRelay
-    /// What is left this second of answers without a connection, and of packets for other hosts.
-    var allowances = (answers: SecondAllowance(10_000), forwards: SecondAllowance(50_000))
+    /// Limits answers that need no connection.
+    private var answers = EventAllowance(burst: 10_000, perSecond: 10_000)
+    /// Limits packets for other hosts.
+    var forwards = EventAllowance(burst: 50_000, perSecond: 50_000)
     /// By each of their IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
     /// Connections whose handshake is under way, the oldest first.
@@ -176,7 +178,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     /// Sends an answer that needs no connection; `write` returns its length.
     func answer(_ outcome: QUICOutcome, by way: ClientWay, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
-        guard self.allowances.answers.take(now: now) else { return self.count(.limited) }
+        guard self.answers.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
         let count = write(self.worker.packets.room)
         self.count(count > 0 ? outcome : .dropped)
         if count > 0 { self.send(count, by: way, congestion: 0) }
@@ -227,21 +229,5 @@ private final class FreeSlot: SocketSource {
         let sockets = self.endpoint.sockets
         guard sockets.isFree(self.slot) else { return self.endpoint.stopReading(self.slot) }
         _ = self.endpoint.receive(from: sockets.descriptors[self.slot], now: now)
-    }
-}
-
-/// How often something may be done in a second.
-struct SecondAllowance {
-    private let most: Int
-    private var used = 0
-    private var second: UInt64 = 0
-
-    init(_ most: Int) { self.most = most }
-
-    /// Whether it may be done once more; `now`: Nanoseconds of the monotonic clock.
-    mutating func take(now: UInt64) -> Bool {
-        if now / 1_000_000_000 != self.second { (self.second, self.used) = (now / 1_000_000_000, 0) }
-        self.used += 1
-        return self.used <= self.most
     }
 }

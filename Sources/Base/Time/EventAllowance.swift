@@ -1,5 +1,5 @@
 /// A bucket of tokens: bounds how often something happens, with bursts.
-struct EventAllowance: Sendable {
+package struct EventAllowance: Sendable {
     private let burst: Double
     private let perSecond: Double
     private var tokens: Double
@@ -10,7 +10,7 @@ struct EventAllowance: Sendable {
     /// - Parameters:
     ///   - burst: Tokens it holds.
     ///   - perSecond: Tokens that come back each second.
-    init(burst: Double, perSecond: Double) {
+    package init(burst: Double, perSecond: Double) {
         self.burst = burst
         self.perSecond = perSecond
         tokens = burst
@@ -20,7 +20,7 @@ struct EventAllowance: Sendable {
     ///
     /// - Parameter now: The monotonic time.
     /// - Returns: Whether there was one.
-    mutating func allow(at now: Duration) -> Bool {
+    package mutating func allow(at now: Duration) -> Bool {
         if tokens < burst {
             tokens = min(burst, tokens + (now - updated).seconds * perSecond)
         }
@@ -33,15 +33,7 @@ struct EventAllowance: Sendable {
 
 extension Duration {
     /// The duration in seconds, rounded.
-    var seconds: Double {
+    package var seconds: Double {
         Double(components.seconds) + Double(components.attoseconds) * 1e-18
-    }
-
-    /// The duration in whole milliseconds, at least 0 and rounded down.
-    var wholeMilliseconds: UInt64 {
-        guard self > .zero else { return 0 }
-        let whole = components.seconds.multipliedReportingOverflow(by: 1_000)
-        guard !whole.overflow else { return UInt64(Int64.max) }
-        return UInt64(whole.partialValue) &+ UInt64(components.attoseconds / 1_000_000_000_000_000)
     }
 }
