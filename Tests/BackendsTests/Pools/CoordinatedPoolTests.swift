@@ -17,6 +17,18 @@ import Testing
         try Sample.supervisor("algorithm: least_connections, backends: [\(backends)], \(keys)", previous: previous)
     }
 
+    /// The cluster's side of the first member, which has this one pool.
+    private func side(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterSide {
+        let side = ClusterSide(
+            gossipInterval: .milliseconds(100),
+            buckets: BucketTable(sets: 16),
+            logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
+        )
+        side.setPools([supervisor])
+        side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
+        return side
+    }
+
     private func members(_ names: String...) throws -> [ClusterView.Member] {
         let address = try #require(PeerAddress(bytes: [127, 0, 0, 1], port: 1))
         return names.map { name in
@@ -104,14 +116,8 @@ import Testing
 
     @Test func a_pool_hears_that_another_member_has_begun_and_finished_however_quiet_it_was() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "keepalive: 1")
-        let side = ClusterSide(
-            gossipInterval: .milliseconds(100),
-            buckets: BucketTable(sets: 16),
-            logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
-        )
         let members = try self.members("own", "b")
-        side.setPools([supervisor])
-        side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
+        let side = self.side(of: supervisor, among: members)
         var time = supervisor.now()
         for inFlight in [5, 0] {
             // Packets are lost for so long.
@@ -139,14 +145,8 @@ import Testing
 
     @Test func a_member_without_the_pool_holds_nothing_there() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 100")
-        let side = ClusterSide(
-            gossipInterval: .milliseconds(100),
-            buckets: BucketTable(sets: 16),
-            logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
-        )
         let members = try self.members("own", "b")
-        side.setPools([supervisor])
-        side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
+        let side = self.side(of: supervisor, among: members)
         let slots = try #require(supervisor.shared.slots)
         func free() -> Int {
             let taken = (0..<200).prefix { _ in slots.acquire() }.count
