@@ -13,7 +13,7 @@ package struct Boxed<Value> {
         init(_ value: Value) { self.value = value }
     }
 
-    /// Written with `?`, this and the box's value would get a default that other modules have to call for.
+    /// Spelled `Optional`, here and in the box: with `?` Swift adds a default value, which costs other modules a call.
     @usableFromInline
     var box: Optional<Box>
 
@@ -37,7 +37,7 @@ package struct Boxed<Value> {
     }
 }
 
-// A box is changed only by who has it alone.
+// A box is changed in place only while nothing else refers to it.
 extension Boxed: @unchecked Sendable where Value: Sendable {}
 
 extension Boxed: Equatable where Value: Equatable {

@@ -104,7 +104,7 @@ package final class ClusterSide: @unchecked Sendable {
         }
         for supervisor in supervisors {
             let old = before[supervisor.shared.settings.name]
-            // One that stays knows all this.
+            // A supervisor that was here before already has the members and the decisions.
             guard old !== supervisor else { continue }
             if !self.living.isEmpty { supervisor.apply(self.living) }
             supervisor.distrust(self.faulty)
@@ -186,7 +186,7 @@ package final class ClusterSide: @unchecked Sendable {
         for use in report.bucketUses { self.charge(use) }
         self.clients.receive(report.clientCounts.map { ClientCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
-        // It is no news that a quiet pool has no work, and of that each one hears below, once for a whole report.
+        // Zero counts of quiet pools are skipped here: every pool gets a report below, once per `wholeReport`.
         for count in report.counts {
             guard let pool = self.owners[count.key], count.inFlight > 0 || !self.reported.isQuiet(pool),
                 let backend = self.supervisors[pool].roster.index(of: count.key)

@@ -73,7 +73,9 @@ struct ReportedPool {
     }
 }
 
-/// What this node reports of all pools, in lists of which only those parts are written anew that are due.
+/// The counts and rates that this node reports for all pools.
+///
+/// A read updates only the entries of pools that are due.
 struct ReportedPools {
     /// In the order of the pools, as are their parts of the lists.
     private(set) var pools: [ReportedPool] = []
