@@ -80,6 +80,8 @@ extension Listener {
         ///
         /// Default true (`mode: required`).
         package var areRequired: Bool
+        /// `verify_depth`: how many authorities may stand between a certificate and one of the file; nil, the default, for any number.
+        package var depth: Int?
     }
 
     /// `Strict-Transport-Security` (RFC 6797).
@@ -112,6 +114,8 @@ extension Pool {
         package var verifies: Bool
         /// PEM file of the authorities that sign the backends' certificates; nil, the default, for the system's.
         package var authorities: String?
+        /// `verify_depth`, as for the certificates of clients.
+        package var depth: Int?
         /// The name that certificates must have and that is asked for (SNI); nil, the default, for the host name of each
         /// backend's address, or its IP address where it is no name.
         package var serverName: String?

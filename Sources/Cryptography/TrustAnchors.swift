@@ -12,18 +12,20 @@ package final class TrustAnchors: @unchecked Sendable {
 
     // Only read once it is made, which several threads may do.
     private let list: gnutls_x509_trust_list_t
+    private let depth: Int?
 
     /// Nil where each certificate, in DER, leads to a root among them: the TLS library can verify by those itself.
     ///
-    /// `isNeeded`: Whether they are made all the same, for connections that the TLS library does not verify.
-    package init?(_ certificates: [[UInt8]], isNeeded: Bool = false) {
+    /// `isNeeded`: Whether they are made all the same, for connections that the TLS library does not verify. `depth`: How many
+    /// other authorities may stand between a certificate and one of these; the TLS library has no such limit.
+    package init?(_ certificates: [[UInt8]], isNeeded: Bool = false, depth: Int? = nil) {
         let known = certificates.compactMap { LibraryCertificate(der: $0) }
         let names = Set(known.map(\.subject))
         var made: gnutls_x509_trust_list_t?
-        guard isNeeded || known.contains(where: { !names.contains($0.issuer) }),
+        guard isNeeded || depth != nil || known.contains(where: { !names.contains($0.issuer) }),
             gnutls_x509_trust_list_init(&made, 0) == GNUTLS_E_SUCCESS, let list = made
         else { return nil }
-        self.list = list
+        (self.list, self.depth) = (list, depth)
         for certificate in known {
             _ = LibraryBytes.lend(certificate.der) {
                 gnutls_x509_trust_list_add_trust_mem(list, $0, nil, GNUTLS_X509_FMT_DER, 0, 0)
@@ -35,8 +37,9 @@ package final class TrustAnchors: @unchecked Sendable {
 
     /// Whether a certificate is good now: the first of a chain in DER, which leads to one of these.
     package func verify(_ chain: [[UInt8]], for purpose: Purpose) -> Bool {
-        let certificates = chain.compactMap { LibraryCertificate(der: $0) }
-        guard !certificates.isEmpty, certificates.count == chain.count else { return false }
+        let shown = chain.compactMap { LibraryCertificate(der: $0) }
+        guard !shown.isEmpty, shown.count == chain.count else { return false }
+        let certificates = self.depth.map { Self.path(in: shown, depth: $0) } ?? shown
         var pointers = certificates.map { Optional($0.certificate) }
         var identifier = Array(purpose.rawValue.utf8) + [0]
         var status: UInt32 = 0
@@ -58,5 +61,14 @@ package final class TrustAnchors: @unchecked Sendable {
             )
         }
         return withExtendedLifetime(certificates) { result >= 0 && status == 0 }
+    }
+
+    /// The first certificate and so many of the authorities above it, in whatever order these were shown.
+    private static func path(in shown: [LibraryCertificate], depth: Int) -> [LibraryCertificate] {
+        var (path, rest) = (Array(shown.prefix(1)), shown.dropFirst())
+        while path.count <= depth, let next = rest.firstIndex(where: { $0.subject == path.last?.issuer }) {
+            path.append(rest.remove(at: next))
+        }
+        return path
     }
 }

@@ -184,7 +184,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         return Snapshot(
             identity: identity,
             authorities: authorities,
-            anchors: authorities.flatMap { TrustAnchors($0) },
+            anchors: authorities.flatMap { TrustAnchors($0, depth: configured.depth) },
             context: try context(configured.protocols),
             streamContext: configured.carriesStreams ? try context([]) : nil,
             textContext: configured.protocols.contains("h2") ? try context(["http/1.1"]) : nil,

@@ -99,7 +99,8 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             return ClientTrust(
                 authorities: present.authorities,
                 revoked: present.revocations?.digest ?? [],
-                areRequired: clients.areRequired
+                areRequired: clients.areRequired,
+                depth: clients.depth
             )
         }
     }
@@ -228,6 +229,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             previous.revocations = revocations
             return previous
         }
+        let depth = configured.clientCertificates?.depth
         let known =
             configured.refusesUnknownNames ? identities.map { $0.names + ($0.chain.first?.addresses ?? []) } : nil
         let choice = identities.count > 1 ? CertificateChoice(identities, ciphers: configured.ciphers) : nil
@@ -239,9 +241,9 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             identities: identities,
             supplied: supplied,
             authorities: authorities,
-            anchors: TrustAnchors(authorities),
+            anchors: TrustAnchors(authorities, depth: depth),
             quicAnchors: configured.offersHTTP3 && !authorities.isEmpty
-                ? TrustAnchors(authorities, isNeeded: true) : nil,
+                ? TrustAnchors(authorities, isNeeded: true, depth: depth) : nil,
             revocations: revocations,
             context: try self.context(configured, identities: identities, authorities: authorities),
             known: known.map { ServerNames($0) },
@@ -314,8 +316,8 @@ extension TLSMinimum {
 
 extension TrustAnchors {
     /// Nil where the TLS library itself can verify by these authorities, unless they are needed anyway.
-    convenience init?(_ authorities: [NIOSSLCertificate], isNeeded: Bool = false) {
-        self.init(authorities.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded)
+    convenience init?(_ authorities: [NIOSSLCertificate], isNeeded: Bool = false, depth: Int?) {
+        self.init(authorities.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded, depth: depth)
     }
 
     /// Whether the first certificate of a chain is good now.
@@ -331,4 +333,5 @@ package struct ClientTrust: Sendable, Equatable {
     /// Tells apart which certificates they have revoked; empty where that is not asked.
     let revoked: [UInt8]
     let areRequired: Bool
+    var depth: Int?
 }

@@ -66,7 +66,7 @@ extension TLSCiphers {
 
 extension Listener.ClientCertificates {
     static func read(_ field: Field) -> Self? {
-        guard let section = Section(field, keys: ["ca", "crl", "mode"]) else { return nil }
+        guard let section = Section(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
         let mode = section.read("mode", default: "required") { $0.choice(of: ["required", "optional"]) }
         let authorities = section.required("ca", "the file of the authorities that sign clients' certificates")
         guard let path = authorities?.authorities() else { return nil }
@@ -75,7 +75,8 @@ extension Listener.ClientCertificates {
             if let list { field.report.expect(file: .revocations(list, authorities: path), at: field) }
             return list
         }
-        return Self(authorities: path, revocations: revocations, areRequired: mode == "required")
+        let depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
+        return Self(authorities: path, revocations: revocations, areRequired: mode == "required", depth: depth)
     }
 }
 
@@ -122,11 +123,15 @@ extension Listener.Handshakes {
 extension Pool.TLS {
     /// Reads the `tls` of a pool with these backends.
     static func read(_ field: Field, backends: [Pool.Backend]) -> Self? {
-        let keys = ["verify", "ca", "server_name", "certificate", "key", "minimum_version", "ciphers"]
+        let keys = ["verify", "ca", "verify_depth", "server_name", "certificate", "key", "minimum_version", "ciphers"]
         guard let section = Section(field, keys: keys) else { return nil }
         var tls = Self.defaults
         tls.verifies = section.read("verify", default: tls.verifies) { $0.boolean() }
         tls.authorities = section.readOptional("ca") { $0.authorities() }
+        tls.depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
+        if section.field("ca") == nil {
+            section.field("verify_depth")?.fail("counts from the authorities of ca; add ca, or remove verify_depth")
+        }
         tls.asksForHosts = section.field("server_name")?.isWord("${host}") == true
         if !tls.asksForHosts { tls.serverName = section.readOptional("server_name", readServerName) }
         tls.minimum = section.read("minimum_version", default: tls.minimum, TLSMinimum.read)
@@ -195,6 +200,11 @@ extension TLSMinimum {
     static func read(_ field: Field) -> Self? {
         field.choice(of: allCases.map(\.rawValue)).flatMap(Self.init)
     }
+}
+
+extension ClosedRange<Int> {
+    /// Authorities between a certificate and a trusted one.
+    fileprivate static var depths: Self { 0...100 }
 }
 
 extension Field {

@@ -57,6 +57,36 @@ struct TLSIntermediateTests {
         }
     }
 
+    @Test("verify_depth limits the authorities above a client and above a backend", arguments: [0, 1])
+    func depth(_ depth: Int) async throws {
+        let root = try Authority("Root")
+        let middle = try Authority("Middle", under: root)
+        defer { for authority in [root, middle] { authority.remove() } }
+        let own = try root.issue("a", "DNS:a.example")
+        let (near, far) = (try root.issue("near", ""), try middle.issue("far", ""))
+        let listener = """
+            tls:
+              certificates: [\(own.yaml)]
+              client_certificates: {ca: \(root.certificate), verify_depth: \(depth)}
+            """
+        try await serve(.answering(), listener: listener) { node in
+            func status(_ shown: Authority.Issued, above: Authority) -> Int? {
+                let words = ["-cert", shown.certificate, "-key", shown.key, "-cert_chain", above.certificate]
+                return try? SecureClient(node.port, words).get().status
+            }
+            #expect(status(near, above: root) == 200)
+            #expect(status(far, above: middle) == (depth == 1 ? 200 : nil))
+        }
+        let backend = try SecureBackend(try chained(try middle.issue("backend", "IP:127.0.0.1"), middle))
+        defer { backend.stop() }
+        let yaml = """
+            listeners: {web: {address: "127.0.0.1:0", pool: main}}
+            pools: {main: {backends: ["\(backend.address)"], tls: {ca: \(root.certificate), verify_depth: \(depth)}}}
+            """
+        let status = try await serve(yaml: yaml) { try $0.get().status }
+        #expect(status == (depth == 1 ? 200 : 502))
+    }
+
     @Test("backends are verified by it, and by their names or addresses as ever")
     func backends() async throws {
         try await certified { trusted, other in
