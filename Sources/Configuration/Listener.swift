@@ -14,6 +14,8 @@ package struct Listener: Sendable, Equatable {
     package var limits: Limits
     /// How long a client may take.
     package var timeouts: Timeouts
+    /// The only peers that may connect; empty, the default, for all.
+    package var acceptFrom: [AddressRange] = []
     /// Load balancers in front whose connections all begin with a PROXY header; those of other peers must not have one.
     package var acceptProxy: [AddressRange] = []
     /// Proxies whose `X-Forwarded-*` and `Forwarded` fields are believed.

@@ -11,14 +11,24 @@ extension Listener {
             [
                 "socket", "address", "protocol", "routes", "pool", "limits", "timeouts", "tls", "http2", "http3",
                 "upgrades",
-                "sessions", "traces",
+                "sessions", "traces", "accept_from",
             ]
             + clientKeys + limitKeys + Answers.keys + AccessKeys.names
         guard let section = Section(entry.field, keys: keys) else { return nil }
         let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
-        if kind == "udp" { return readDatagrams(entry.name, section, pools: pools) }
-        Sessions.refuse(section)
-        if kind == "tcp" { return readStreams(entry.name, section, pools: pools) }
+        if kind != "udp" { Sessions.refuse(section) }
+        var listener =
+            switch kind {
+            case "udp": readDatagrams(entry.name, section, pools: pools)
+            case "tcp": readStreams(entry.name, section, pools: pools)
+            default: readHTTP(entry, section, pools: pools)
+            }
+        let peers = section.field("accept_from")?.addressRanges() ?? []
+        listener?.acceptFrom = peers
+        return listener
+    }
+
+    private static func readHTTP(_ entry: NamedField, _ section: Section, pools: PoolNames) -> Listener? {
         let access = AccessKeys(section, pools: pools)
         let sources = entry.field.report.openListeners[entry.name] ?? []
         let routes = readRoutes(section, pools: pools, access: access, isOpen: !sources.isEmpty)

@@ -226,6 +226,10 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 extension DatagramListener {
     /// Whether a client without a session may begin one; what it sent is lost otherwise.
     private func enter(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
+        if self.listener.turnsAway(client) {
+            self.lose(arrival.count, .turnedAway)
+            return .refused(.notAccepted)
+        }
         guard let limits = self.listener.settings.arrivalLimits else { return .free }
         let outcome = limits.enter(client, now: now)
         if case .refused(let reason) = outcome {

@@ -122,7 +122,8 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     private func admit(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
         // A client that is not answered sends its packet again, which then goes to another instance.
-        guard !self.isLeaving || !self.sockets.isInherited, let keys = self.shared.keys,
+        guard !self.isLeaving || !self.sockets.isInherited, !self.listener.turnsAway(way.path.client.address),
+            let keys = self.shared.keys,
             let opening = way.path.client.withBytes({ QUICOpening(packet, from: $0, keys: keys, date: date) })
         else { return self.count(.dropped) }
         guard !self.isLeaving, !opening.hasWrongToken, self.hasRoom, let configuration = self.listener.settings.http3

@@ -34,7 +34,7 @@ struct Entrance: Sendable {
         whenClosed: (@Sendable () -> Void)?
     ) {
         whenArrived?()
-        guard !self.worker.isStopped, !connection.isGone else {
+        guard !self.worker.isStopped, !connection.isGone, !self.listener.turnsAway(connection.client?.address) else {
             close(connection.socket)
             whenClosed?()
             return

@@ -33,6 +33,8 @@ struct ListenerSettings: Sendable {
     let via: ViaField?
     /// Protocols that clients may change to.
     let upgrades: UpgradeProtocols
+    /// The only peers that may connect; empty for all.
+    let acceptFrom: AddressSet
     /// Load balancers in front of this node whose connections begin with a PROXY header.
     let acceptProxy: AddressSet
     /// Proxies that are believed about clients, and by which fields.
@@ -180,6 +182,7 @@ struct ListenerSettings: Sendable {
         self.bodyTimeout = listener.timeouts.body.nanoseconds
         self.idleTimeout = listener.timeouts.idle.nanoseconds
         self.minRate = UInt64(listener.limits.minRate)
+        self.acceptFrom = AddressSet(listener.acceptFrom)
         self.acceptProxy = AddressSet(listener.acceptProxy)
         self.trustedProxies = AddressSet(listener.trustedProxies)
         self.fieldTrust = FieldTrust(listener)

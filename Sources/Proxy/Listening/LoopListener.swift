@@ -1,4 +1,6 @@
+import Base
 import Certificates
+import HTTPWire
 import Routing
 
 /// A listener as one event loop sees it: its settings and its counts.
@@ -43,6 +45,13 @@ final class LoopListener: @unchecked Sendable {
 }
 
 extension LoopListener {
+    /// Whether a new connection or session of a peer is closed before anything is read from it; that is counted.
+    func turnsAway(_ peer: IPAddress?) -> Bool {
+        guard !self.settings.acceptFrom.isEmpty, !self.settings.acceptFrom.contains(peer) else { return false }
+        self.metrics.reasons[Int(AnswerReason.notAccepted.rawValue)] &+= 1
+        return true
+    }
+
     /// A listener for the node's own requests: the router decides alone, without the limits, proofs and error pages of this one.
     func copy(with router: Router) -> LoopListener {
         var settings = self.settings

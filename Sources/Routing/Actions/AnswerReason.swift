@@ -22,6 +22,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
     case unauthorized
     case idleTimeout
     case misdirected
+    case notAccepted
     // Caused by the configuration.
     case noRoute
     case proxyLoopDetected
@@ -74,7 +75,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         case .connectTimeout, .responseTimeout: 504
         case .versionNotSupported: 505
         case .clientGone, .clientStalled, .malformedProxyHeader, .idleTimeout, .responseStalled, .backendWithdrawn,
-            .backendDown, .tunnelIdle, .shutdown:
+            .backendDown, .tunnelIdle, .shutdown, .notAccepted:
             0
         }
     }
@@ -106,7 +107,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
             .bodyTimeout, .notImplemented, .versionNotSupported, .clientGone, .clientStalled, .malformedProxyHeader,
             .misdirected:
             "http_request_error"
-        case .rateLimited, .clientLimit, .unauthorized: "http_request_denied"
+        case .rateLimited, .clientLimit, .unauthorized, .notAccepted: "http_request_denied"
         case .idleTimeout: "connection_read_timeout"
         case .noRoute: "destination_not_found"
         case .proxyLoopDetected: "proxy_loop_detected"
@@ -156,6 +157,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         case .authUnavailable: "auth_unavailable"
         case .idleTimeout: "idle_timeout"
         case .misdirected: "misdirected_request"
+        case .notAccepted: "not_accepted"
         case .noRoute: "no_route"
         case .proxyLoopDetected: "proxy_loop_detected"
         case .noBackend: "no_backend"

@@ -46,11 +46,14 @@ enum DatagramLoss: UInt8, CaseIterable, Sendable {
     case rateLimited
     /// The client has as many sessions as the listener's `client_limit`.
     case clientLimit
+    /// The listener takes nothing from the client's address.
+    case turnedAway
 
     var name: StaticString {
         switch self {
         case .sessionLimit: "session_limit"
         case .noBackend: "no_backend"
+        case .turnedAway: "turned_away"
         case .toBackend: "to_backend"
         case .toClient: "to_client"
         case .noRoute: "no_route"
