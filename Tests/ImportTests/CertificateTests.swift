@@ -23,7 +23,7 @@ import Testing
     )
     func requiredByOne(other: String) throws {
         let yaml = try sites(other, Self.required).yaml
-        #expect(yaml.contains("client_certificates: {ca: /ca.pem, mode: optional}"), "\(yaml)")
+        #expect(yaml.contains("client_certificates: {ca: /ca.pem, verify_depth: 1, mode: optional}"), "\(yaml)")
         let refusal = "- match: {host: b.example, maps: {client-verify: NONE}}\n        respond: {status: 400}"
         #expect(yaml.contains("routes:\n      \(refusal)"), "\(yaml)")
     }

@@ -164,11 +164,12 @@ extension EnvoyImport {
         if let authorities = checks?["trusted_ca"] {
             // Where they are in no file, the missing one keeps the pool from trusting others.
             let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
-            tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") ? nil : .text(file)
+            tls["verify_depth"] = checks?["max_verify_depth"]?.text.map { .text($0) }
+            tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") && tls["verify_depth"] == nil ? nil : .text(file)
         } else {
             tls["verify"] = "false"
         }
-        for entry in checks?.entries ?? [] where entry.key != "trusted_ca" {
+        for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
             let advice = "a backend's certificate is verified by tls.ca and tls.server_name alone"
             pool.comments.append(remarks.add(.missing, entry.key, at: place(entry.line), advice))
         }

@@ -66,6 +66,7 @@ extension EnvoyImport {
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
+        listener.takesIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
         let facts = Expression.Facts(isSecure: isSecure, port: address.port)
         listener.routes = Assembly(facts: facts, kind: listener.kind, remarks: remarks).routes(of: steps)
         site.listeners.append(listener)
@@ -139,6 +140,9 @@ extension EnvoyImport {
             listener.settings["tls.client_certificates.ca"] = .text(authorities)
             if let lists = validation?["crl", "filename"]?.text {
                 listener.settings["tls.client_certificates.crl"] = .text(lists)
+            }
+            if let depth = validation?["max_verify_depth"]?.text {
+                listener.settings["tls.client_certificates.verify_depth"] = .text(depth)
             }
             if !isRequired { listener.settings["tls.client_certificates.mode"] = "optional" }
         } else if isRequired {

@@ -46,6 +46,7 @@ extension HAProxyImport {
             if kind == .http, !bind.isSecure, ["0.0.0.0:80", "[::]:80"].contains(bind.address) {
                 listener.settings["socket"] = "http"
             }
+            listener.takesIPv4 = !bind.flags.contains("v6only")
             readSettings(of: &listener, section, bind)
             let facts = Expression.Facts(isSecure: bind.isSecure, port: bind.port)
             listener.routes = Assembly(facts: facts, kind: kind, remarks: remarks).routes(of: steps)

@@ -68,6 +68,7 @@ extension Site.Pool {
         for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
             guard let path = settings[key]?.text, isMissing(path) else { continue }
             (settings[key], settings[other]) = (nil, nil)
+            if key == "tls.ca" { settings["tls.verify_depth"] = nil }
             comments.append("FILE MISSING: \(key): \(path)")
             if key == "tls.ca", settings["tls.verify"]?.text != "false" {
                 tell(path, "pool \(name) trusts no backend: put it there and import again")

@@ -45,10 +45,21 @@ extension Site {
             listener.comments = ["PLACEHOLDER: the files do not say where clients come in; write the address here."]
             listeners = [listener]
         }
+        keepOutIPv4()
         for key in Self.poolKeys { liftToPools(key) }
         for key in Self.listenerKeys { liftToListeners(key) }
         if settings["admin"] == nil, listeners.contains(where: { $0.address.hasSuffix(":9901") }) {
             settings["admin.address"] = "127.0.0.1:9902"
+        }
+    }
+
+    /// Closes listeners at `[::]` to IPv4 where the other program took none on that port.
+    private mutating func keepOutIPv4() {
+        for (index, listener) in listeners.enumerated() where !listener.takesIPv4 && listener.address.hasPrefix("[::]:")
+        {
+            let twin = "0.0.0.0" + listener.address.dropFirst("[::]".count)
+            guard !listeners.contains(where: { $0.address == twin && $0.kind == listener.kind }) else { continue }
+            listeners[index].settings["accept_from"] = "::/0"
         }
     }
 

@@ -26,6 +26,8 @@ struct Site {
         var kind = Kind.http
         /// Where it listens.
         var address: String
+        /// Whether the other program took clients of IPv4 at an address such as `[::]:80`, as Apus does.
+        var takesIPv4 = true
         /// Its keys but for address, protocol and routes.
         var settings = Settings()
         /// Its routes; the first that matches serves.

@@ -178,6 +178,7 @@ extension NginxImport {
             tls["verify"] = "false"
         } else {
             tls["ca"] = scope.last(kind + "trusted_certificate").map { .text($0.argument) }
+            if tls["ca"] != nil { tls["verify_depth"] = .text(scope.last(kind + "verify_depth")?.argument ?? "1") }
         }
         let name =
             scope.last(kind + "name")?.argument ?? (upstreams[target.authority] == nil ? nil : target.authority)

@@ -28,6 +28,10 @@ extension NginxImport {
             if address.hasPrefix("0.0.0.0:"), let others = entries[both] {
                 let own = entries.removeValue(forKey: address) ?? []
                 let places = Set(own.map(\.server.place))
+                if places != Set(others.map(\.server.place)), let first = others.first?.server {
+                    let advice = "servers of \(address) and of \(both) get the clients of both: write match.client"
+                    remarks.add(.changed, "listen", at: first.place, advice)
+                }
                 entries[both] = own + others.filter { !places.contains($0.server.place) }
             }
         }
@@ -52,6 +56,7 @@ extension NginxImport {
         let listen = entries[main].listen
         let name = Naming.free(listen.name, taken: site.listeners.map(\.name))
         var listener = Site.Listener(name: name, address: address)
+        listener.takesIPv4 = entries.contains(where: \.listen.takesIPv4)
         let isSecure = entries.contains(where: \.listen.isSecure)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
         let inner = scope.entering(entries[main].server.block ?? [])
@@ -147,6 +152,7 @@ extension NginxImport {
         var directive: NginxDirective
         var ca: String
         var lists: String?
+        var depth: String
         var isRequired: Bool { directive.argument == "on" }
     }
 
@@ -156,7 +162,8 @@ extension NginxImport {
             let authority = inner.last("ssl_client_certificate") ?? inner.last("ssl_trusted_certificate")
         else { return nil }
         let lists = inner.last("ssl_crl").map { path($0.argument) }
-        return Verification(directive: directive, ca: path(authority.argument), lists: lists)
+        let depth = inner.last("ssl_verify_depth")?.argument ?? "1"
+        return Verification(directive: directive, ca: path(authority.argument), lists: lists, depth: depth)
     }
 
     /// The servers of an address, where those that ask more of clients than the listener does refuse the others.
@@ -166,8 +173,8 @@ extension NginxImport {
         return zip(entries, all).map { entry, own in
             guard let own else { return entry }
             var entry = entry
-            if own.ca != first.ca || own.lists != first.lists {
-                let advice = "a listener has one ca and one crl for clients: give this server an address of its own"
+            if own.ca != first.ca || own.lists != first.lists || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
+                let advice = "a listener has one ca, crl and depth for clients: give this server an address of its own"
                 let comment = remarks.add(.refused, own.directive.text, at: own.directive.place, advice)
                 entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
             } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
@@ -197,6 +204,7 @@ extension NginxImport {
         if let client = clients.lazy.compactMap({ $0 }).first {
             tls["client_certificates.ca"] = .text(client.ca)
             tls["client_certificates.crl"] = client.lists.map { .text($0) }
+            tls["client_certificates.verify_depth"] = .text(client.depth)
             // Where some servers of an address ask for no certificate, the listener cannot require one.
             if clients.contains(where: { $0?.isRequired != true }) {
                 tls["client_certificates.mode"] = "optional"

@@ -27,6 +27,7 @@ extension NginxImport {
             address: listen.address,
             comments: comments
         )
+        listener.takesIPv4 = listen.takesIPv4
         listener.settings["timeouts.idle"] = scope.last("proxy_timeout").flatMap {
             Conversion.seconds.value($0.arguments)
         }

@@ -10,6 +10,8 @@ struct NginxListen {
     var isProxied = false
     /// Whether it is for datagrams.
     var isDatagram = false
+    /// Whether clients of IPv4 are among those who may come.
+    var takesIPv4 = true
 
     /// Reads a `listen`.
     init(_ directive: NginxDirective) {
@@ -19,6 +21,7 @@ struct NginxListen {
         isProxied = options.contains("proxy_protocol")
         isDatagram = options.contains("udp")
         (address, port) = Self.place(directive.argument)
+        takesIPv4 = !address.hasPrefix("[") || options.contains("ipv6only=off")
     }
 
     /// The address of a server without a `listen`.

@@ -14,7 +14,7 @@ extension HAProxyTable {
     private static let head = "a head may have 32KiB: write limits.header_size for the listener"
     private static let fieldNames = "the capitals in names of fields are not adjusted"
     static let socketFile =
-        "who may connect to a Unix socket is up to its file: set its owner and mode by a socket unit"
+        "only the node's user may connect to its Unix socket: let others in by a socket unit"
     static let mozilla = "Mozilla's intermediate settings hold; write tls.ciphers and tls.minimum_version for others"
 
     /// The rule for options of TLS: those that ask for no more than TLS 1.2 need nothing, and neither do some others.

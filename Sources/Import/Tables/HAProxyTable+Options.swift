@@ -69,7 +69,7 @@ extension HAProxyTable {
     static let bind = options(
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .structure),
-            ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12", false, .structure),
+            ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .structure),
             ("ca-verify-file", true, .changed("clients' certificates are verified by ca-file, or else by this file")),
             ("alpn", true, .with(["h2,http/1.1"], .unneeded(offered), else: .changed(offered))),
             ("no-alpn", false, .changed(offered)), ("npn proto", true, .changed(offered)),
@@ -86,7 +86,6 @@ extension HAProxyTable {
                     + "idle-ping label quic-cc-algo quic-socket", true, .unneeded(own)
             ),
             ("tfo defer-accept v4v6 quic-force-retry", false, .unneeded(own)),
-            ("v6only", false, .changed("[::] takes clients of IPv4, too")),
             ("gid group uid user mode", true, .missing(socketFile)),
             ("tcp-md5sig", true, .refused("Apus checks no signatures of packets")),
             ("interface namespace", true, .refused("write the address of that interface")),

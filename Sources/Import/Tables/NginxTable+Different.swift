@@ -81,8 +81,6 @@ extension NginxTable {
         "grpc_ssl_protocols": .missing("backends speak TLS 1.2 or 1.3: write tls.minimum_version for the pool"),
         "ssl_early_data": on(.changed("requests wait for the end of the handshake")),
         "ssl_stapling": on(.missing("handshakes have no answer of an OCSP responder")),
-        "ssl_verify_depth": .changed(depth), "proxy_ssl_verify_depth": .changed(depth),
-        "grpc_ssl_verify_depth": .changed(depth),
         "proxy_ssl_server_name": off(.changed(serverName)), "grpc_ssl_server_name": off(.changed(serverName)),
         "recursive_error_pages": on(.changed("an error page leads to no other one")),
         "msie_refresh": on(.changed("Internet Explorer gets redirects, too")),
@@ -109,7 +107,6 @@ extension NginxTable {
     private static let version = "backends are asked by HTTP/1.1"
     private static let stalls = "there is no time for sending alone: timeouts.idle and timeouts.body end what stalls"
     private static let mozilla = "Mozilla's intermediate settings hold; write tls.ciphers for others"
-    private static let depth = "a chain of certificates counts however long it is"
     private static let serverName = "backends are told the name that is asked for"
     private static let compressed = "answers are compressed for all clients that take it"
     private static let retryTime = Rule.with(

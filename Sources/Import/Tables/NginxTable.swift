@@ -48,6 +48,7 @@ enum NginxTable {
         // TLS.
         "ssl", "ssl_certificate", "ssl_certificate_key", "ssl_protocols", "ssl_client_certificate",
         "ssl_trusted_certificate", "ssl_verify_client", "ssl_crl", "ssl_reject_handshake", "ssl_preread",
+        "ssl_verify_depth", "proxy_ssl_verify_depth", "grpc_ssl_verify_depth",
         // The node.
         "access_log", "log_format", "resolver",
     ]

@@ -4,7 +4,8 @@ import ApusConfiguration
 enum Order {
     private static let keys = [
         // Listeners.
-        "socket", "address", "protocol", "tls", "accept_proxy", "trusted_proxies", "trusted_fields", "sessions",
+        "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_fields",
+        "sessions",
         "max_connections",
         "limits", "upgrades", "request_id",
         // Pools.
