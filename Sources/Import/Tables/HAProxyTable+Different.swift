@@ -29,6 +29,13 @@ extension HAProxyTable {
     }
 
     static let different: [String: Rule] = [
+        "nbproc": .changed("a node has a thread for each core; start more instances for more processes"),
+        "debug": .changed("write log.level: debug"), "limited-quic": .changed(Conversion.http3Advice),
+        "log-steps": .changed("the access log has one line for each request, at its end"),
+        "prealloc-fd": .changed("the table of open files grows as it is needed"),
+        "option forceclose": .changed("connections are kept between requests"),
+        "option http-use-htx": .changed("Apus has one parser for requests, and no choice of it"),
+        "redispatch": .changed("another backend is asked wherever one cannot be reached"),
         "unique-id-header": .structure, "unique-id-format": .changed("each request has a random one"),
         "errorfiles": .missing(errors), "errorloc": .missing(errors), "errorloc302": .missing(errors),
         "errorloc303": .missing(errors), "http-error": .missing(errors),

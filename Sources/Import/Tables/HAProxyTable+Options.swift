@@ -8,7 +8,7 @@ extension HAProxyTable {
         var rule: Rule
     }
 
-    private static let own = "Apus chooses this itself"
+    private static let own = "Apus has no such setting, and chooses this itself"
     private static let sessions = "handshakes are as Mozilla recommends them, and sessions are resumed"
     private static let header = "the PROXY header has what send_proxy: v2 writes, and no more"
     private static let offered = "clients of a listener for requests may speak HTTP/2 and HTTP/1.1"
@@ -29,19 +29,21 @@ extension HAProxyTable {
             ("ssl-min-ver", true, .with(["TLSv1.2"], .unneeded(sessions), else: .changed(mozilla))),
             ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(mozilla)),
             (
-                "force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 no-tlsv12 no-tlsv13 renegotiate",
+                "force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 force-tlsv13 no-tlsv12 no-tlsv13 renegotiate no-renegotiate",
                 false,
                 .changed(mozilla)
             ),
             (
-                "ssl-reuse tls-tickets allow-0rtt no-ssl-reuse no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets no-renegotiate",
+                "ssl-reuse tls-tickets allow-0rtt no-ssl-reuse no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets",
                 false, .unneeded(sessions)
             ),
             (
-                "id init-addr log-proto log-bufsize max-reuse pool-max-conn pool-purge-delay pool-low-conn "
-                    + "pool-conn-name check-pool-conn-name tcp-ut shard ws idle-ping guid cc", true, .unneeded(own)
+                "id init-addr log-proto max-reuse pool-max-conn pool-purge-delay pool-low-conn tcp-ut ws", true,
+                .unneeded(own)
             ),
-            ("enabled stick tfo check-reuse-pool", false, .unneeded(own)),
+            ("enabled stick tfo", false, .unneeded(own)),
+            ("log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true, .changed(own)),
+            ("check-reuse-pool", false, .changed("checks use no connection of requests")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("all addresses of a name are backends")),
             ("init-state", true, .changed("the first check decides")),
             ("hash-key", true, .changed("keys are spread over the backends in Apus's own way")),
@@ -78,14 +80,17 @@ extension HAProxyTable {
             ("ocsp-update", true, .missing("handshakes have no answer of an OCSP responder")),
             ("tls-ticket-keys", true, .unneeded(sessions)),
             (
-                "allow-0rtt no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets prefer-client-ciphers no-ca-names no-strict-sni ktls",
+                "allow-0rtt no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets prefer-client-ciphers no-ca-names",
                 false, .unneeded(sessions)
             ),
             (
-                "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards guid guid-prefix cc "
-                    + "idle-ping label quic-cc-algo quic-socket", true, .unneeded(own)
+                "name process thread backlog id level mss nice severity-output tcp-ut expose-fd shards", true,
+                .unneeded(own)
             ),
-            ("tfo defer-accept v4v6 quic-force-retry", false, .unneeded(own)),
+            ("tfo defer-accept v4v6", false, .unneeded(own)),
+            ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(own)),
+            ("ktls quic-force-retry", false, .changed(own)),
+            ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener refuse unknown names")),
             ("gid group uid user mode", true, .missing(socketFile)),
             ("tcp-md5sig", true, .refused("Apus checks no signatures of packets")),
             ("interface namespace", true, .refused("write the address of that interface")),

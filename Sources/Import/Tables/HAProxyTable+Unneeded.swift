@@ -22,13 +22,13 @@ extension HAProxyTable {
         (
             processes,
             """
-            daemon, user, group, uid, gid, chroot, pidfile, nbproc, nbthread, cpu-map, master-worker, node
-            description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, debug, set-dumpable
-            external-check, insecure-fork-wanted, insecure-setuid-wanted, limited-quic, server-state-file
+            daemon, user, group, uid, gid, chroot, pidfile, nbthread, cpu-map, master-worker, node
+            description, ulimit-n, strict-limits, zero-warning, localpeer, quiet, set-dumpable
+            external-check, insecure-fork-wanted, insecure-setuid-wanted, server-state-file
             server-state-file-name, server-state-base, load-server-state-from-file, grace, thread-groups, thread-group
             bind-process, busy-polling, noepoll, nokqueue, noevports, nopoll, nosplice, nogetaddrinfo, noreuseport
             mworker-max-reloads, set-var, set-var-fmt, close-spread-time, expose-experimental-directives
-            numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local, prealloc-fd
+            numa-cpu-mapping, no-memory-trimming, id, enabled, declare, pp2-never-send-local
             """
         ),
         (memory, "backlog, fullconn, max-keep-alive-queue, max-session-srv-conns"),
@@ -44,8 +44,8 @@ extension HAProxyTable {
         (
             connections,
             """
-            option httpclose, option http-server-close, option http-keep-alive, option forceclose
-            option http-pretend-keepalive, option idle-close-on-response, option http-use-htx
+            option httpclose, option http-server-close, option http-keep-alive
+            option http-pretend-keepalive, option idle-close-on-response
             option http-use-proxy-header, option independent-streams, timeout client-fin
             timeout server-fin, option http-ignore-probes
             """
@@ -53,7 +53,7 @@ extension HAProxyTable {
         (
             logging,
             """
-            log-tag, log-send-hostname, log-steps, log-format-sd, option dontlognull, option dontlog-normal
+            log-tag, log-send-hostname, log-format-sd, option dontlognull, option dontlog-normal
             option log-health-checks, option log-separate-errors, option logasap, option contstats
             option socket-stats, capture, http-request capture, http-response capture
             http-response set-log-level, http-request set-log-level, http-after-response capture
@@ -84,7 +84,7 @@ extension HAProxyTable {
             tcp-check unset-var, spread-checks
             """
         ),
-        ("another backend is asked where one cannot be reached", "option redispatch, redispatch"),
+        ("another backend is asked where one cannot be reached", "option redispatch"),
         ("no request is read before its handshake is over", "http-request wait-for-handshake"),
         (
             "rules that do nothing are told by apus check",

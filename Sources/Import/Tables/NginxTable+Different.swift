@@ -3,6 +3,7 @@
 extension NginxTable {
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
     private static let bodies = "bodies are passed on as they are"
+    private static let counts = "/metrics counts by listener, route and pool"
     private static let slow = "Apus does not slow anything down"
     private static let code = "Apus runs no code of its users"
     private static let foreign = "Apus speaks HTTP with backends alone"
@@ -50,8 +51,14 @@ extension NginxTable {
         "add_trailer": .missing("trailers go on as they are"),
         "userid": on(.missing("clients get no cookie of nginx's; let the backend set one")),
         "post_action": .missing("write mirror for the route"),
-        "http3": on(.changed(Conversion.http3Advice)),
-        "modsecurity": .with(["off"], .unneeded("off is what Apus does"), else: .refused(filter)),
+        "http3": .changed(Conversion.http3Advice),
+        "modsecurity": .with(["off"], .missing("no request is filtered, here or elsewhere"), else: .refused(filter)),
+        "ssl_engine": .missing("keys are read from files, and no engine is used"),
+        "google_perftools_profiles": .missing("no profile is written; perf can make one"),
+        "preread_buffer_size": .changed("a ClientHello is read up to Apus's own limit"),
+        "keepalive_min_timeout": .changed("a node that ends closes connections after a second of silence"),
+        "status_zone": .changed(counts), "status_format": .changed(counts),
+        "zone_sync": .changed("nodes share limits and sessions once they have a cluster section"),
         "ssl_ocsp": .with(
             ["off"],
             .unneeded("off is what Apus does"),
@@ -72,7 +79,7 @@ extension NginxTable {
         ),
         "max_headers": .missing("a head is limited by its size: write limits.header_size"),
         "proxy_http_version": .with(["1.1"], .unneeded(version), else: .changed(version)),
-        "http2": off(.changed("clients may speak HTTP/2")),
+        "http2": .with(["off"], .changed("clients may speak HTTP/2"), else: .structure),
         "send_timeout": .changed(stalls), "proxy_send_timeout": .changed(stalls), "grpc_send_timeout": .changed(stalls),
         "proxy_protocol_timeout": .missing("write timeouts.head for the listener"),
         "ssl_handshake_timeout": .missing("write tls.handshakes.timeout"),
@@ -99,7 +106,7 @@ extension NginxTable {
         "upstream_conf": .missing("the admin API changes backends"),
         "health_check_timeout": .missing("write health_check.timeout for the pool"),
         "index_redirect": .missing("index pages are sent without a redirect"),
-        "brotli_static": on(.changed("write compressed files that end in .zst or .gz")),
+        "brotli_static": .changed("only compressed files that end in .zst or .gz are used"),
         "flv": .changed(players), "mp4": .changed(players),
         "secure_link": .refused("Apus checks no signed links: let the backend do it"),
         "secure_link_secret": .refused("Apus checks no signed links: let the backend do it"),
@@ -130,8 +137,9 @@ extension NginxTable {
         ("proxy_cache", on(.missing(cache))), ("proxy_no_cache", .missing(cache)), ("proxy_store", on(.missing(cache))),
         ("fastcgi_", .unneeded(foreign)), ("uwsgi_", .unneeded(foreign)), ("scgi_", .unneeded(foreign)),
         ("memcached_", .unneeded(foreign)),
-        ("brotli", on(.missing("write compression: true, which has zstd and gzip"))),
-        ("zstd", on(.missing("write compression: true, which has zstd and gzip"))),
+        ("brotli", .missing("compression: true has zstd and gzip, and no Brotli")),
+        ("zstd", .missing("compression: true has zstd and gzip together")),
+        ("session_log", .missing("the access log has a line for each request, and none for sessions")),
         ("sub_filter", .missing(bodies)), ("ssi_", .unneeded(bodies)), ("gunzip_", .unneeded(bodies)),
         ("addition", .unneeded(bodies)), ("add_before_body", .missing(bodies)), ("add_after_body", .missing(bodies)),
         ("image_filter", .missing(bodies)), ("xslt", .missing(bodies)), ("xml_entities", .missing(bodies)),
@@ -139,6 +147,6 @@ extension NginxTable {
         ("perl", .missing(code)), ("js_", .missing(code)), ("lua_", .missing(code)), ("lua", .missing(code)),
         ("geoip", .missing("Apus knows no countries; write a map with their networks")),
         ("opentelemetry", .missing(spans)), ("opentracing", .missing(spans)), ("otel_", .missing(spans)),
-        ("quic_", .unneeded(Conversion.http3Advice)), ("http3_", .unneeded(Conversion.http3Advice)),
+        ("quic_", .changed(Conversion.http3Advice)), ("http3_", .changed(Conversion.http3Advice)),
     ]
 }

@@ -3,7 +3,6 @@
 extension NginxTable {
     static let shared = "what nodes know of backends they share by gossip"
     static let connections = "when a connection is closed between two requests makes no difference"
-    static let logins = "a connection that a client has logged in is its alone by itself"
     private static let processes = "systemd and the program see to processes, users and files of their own"
     private static let memory = "buffers and tables grow as they are needed"
     private static let sending = "it only says how bytes are handed to the kernel"
@@ -26,7 +25,7 @@ extension NginxTable {
             accept_mutex accept_mutex_delay daemon debug_connection debug_points env epoll_events load_module \
             lock_file master_process multi_accept pcre_jit pid thread_pool timer_resolution use user \
             worker_aio_requests worker_connections worker_cpu_affinity worker_priority worker_processes \
-            worker_rlimit_core worker_rlimit_nofile working_directory google_perftools_profiles ssl_engine
+            worker_rlimit_core worker_rlimit_nofile working_directory
             """
         ),
         (
@@ -34,7 +33,7 @@ extension NginxTable {
             """
             client_body_buffer_size client_body_in_file_only client_body_in_single_buffer client_body_temp_path \
             client_header_buffer_size connection_pool_size fastcgi_temp_path grpc_buffer_size map_hash_bucket_size \
-            map_hash_max_size preread_buffer_size proxy_headers_hash_bucket_size proxy_headers_hash_max_size \
+            map_hash_max_size proxy_headers_hash_bucket_size proxy_headers_hash_max_size \
             proxy_temp_path referer_hash_bucket_size referer_hash_max_size request_pool_size scgi_temp_path \
             server_names_hash_bucket_size server_names_hash_max_size subrequest_output_buffer_size \
             types_hash_bucket_size types_hash_max_size uwsgi_temp_path variables_hash_bucket_size \
@@ -60,7 +59,7 @@ extension NginxTable {
         (
             connections,
             """
-            keepalive_disable keepalive_requests keepalive_time keepalive_min_timeout lingering_close lingering_time \
+            keepalive_disable keepalive_requests keepalive_time lingering_close lingering_time \
             lingering_timeout reset_timedout_connection http2_idle_timeout http2_max_concurrent_pushes \
             http2_max_concurrent_streams http2_max_field_size http2_max_header_size http2_max_requests \
             http2_recv_timeout
@@ -69,11 +68,10 @@ extension NginxTable {
         (
             logging,
             """
-            session_log session_log_format session_log_zone status_format limit_conn_log_level limit_req_log_level \
+            limit_conn_log_level limit_req_log_level \
             log_not_found log_subrequest open_log_file_cache rewrite_log uninitialized_variable_warn
             """
         ),
-        (shared, "status_zone zone_sync"),
         (
             handshakes,
             """

@@ -118,7 +118,8 @@ enum NginxTable {
             Conversion { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
         ),
         "hash": .structure, "sticky": .structure, "include": .structure,
-        "queue": .key(.pool, "queue.limit", .number), "ntlm": .unneeded(logins),
+        "queue": .key(.pool, "queue.limit", .number),
+        "ntlm": .changed("each connection that a client has logged in is its alone, in all pools"),
         "resolver": .structure, "resolver_timeout": .structure,
         "max_fails": .missing("write it behind each server, and import again"),
         "check": .missing("write a health_check for the pool"),
