@@ -71,6 +71,7 @@ let package = Package(
         .target(name: "Health", dependencies: ["Base"]),
         .target(name: "Tracing", dependencies: ["Base"]),
         .target(name: "Statistics", dependencies: ["Base"]),
+        .target(name: "Sharing", dependencies: ["Base", "Statistics"]),
         .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
         .target(name: "Access", dependencies: ["Base", "CCrypt", "Cryptography", "HTTPWire"]),
@@ -106,7 +107,9 @@ let package = Package(
         ),
         .target(
             name: "Routing",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire"]
+            dependencies: [
+                "ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire", "Sharing", "Statistics",
+            ]
         ),
         .target(
             name: "Backends",
@@ -146,8 +149,9 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Base", "Certificates", "Cluster", "Control", "Cryptography",
-                    "Discovery", "EventLoops", "Files", "Gossip", "Health", "Kubernetes", "Logs", "Proxy", "Routing",
-                    "Statistics", "Systemd",
+                    "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPWire", "Kubernetes", "Logs", "Proxy",
+                    "Routing",
+                    "Sharing", "Statistics", "Systemd",
                 ],
                 and: nio + logging + lifecycle
             )
@@ -192,6 +196,7 @@ let package = Package(
         .testTarget(name: "HealthTests", dependencies: ["Base", "Health"]),
         .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
+        .testTarget(name: "SharingTests", dependencies: ["Base", "Sharing", "Statistics"]),
         .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
         .testTarget(name: "AccessTests", dependencies: ["Access", "Base", "HTTPWire"]),
         .testTarget(
@@ -232,7 +237,7 @@ let package = Package(
         ),
         .testTarget(
             name: "RoutingTests",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "TestSupport"]
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "Sharing", "TestSupport"]
         ),
         .testTarget(
             name: "BackendsTests",

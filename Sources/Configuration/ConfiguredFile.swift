@@ -16,6 +16,8 @@ package enum ConfiguredFile: Sendable, Hashable {
     /// The key of an account at an authority.
     case accountKey(String)
     case backends(String)
+    /// Addresses and networks that are refused.
+    case addresses(String)
     /// Users and the hashes of their passwords.
     case users(String)
     /// Keys by which tokens are signed.
@@ -37,7 +39,7 @@ package enum ConfiguredFile: Sendable, Hashable {
         case .certificate(let path), .key(let path, _), .authorities(let path), .revocations(let path, _),
             .sharedKeys(let path), .clusterKeys(let path), .adminTokens(let path), .accountKey(let path),
             .backends(let path), .users(let path), .tokenKeys(let path), .page(let path), .folder(let path),
-            .map(let path, _, _):
+            .map(let path, _, _), .addresses(let path):
             path
         case .passwordHash, .suppliedCertificate: nil
         }

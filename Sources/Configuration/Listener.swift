@@ -38,6 +38,8 @@ package struct Listener: Sendable, Equatable {
     package var rateLimit: RateLimit?
     /// What one client may have open at a time; nil, the default, for no limit.
     package var clientLimit: ClientLimit?
+    /// `ban`: who is refused for what they did, or since a list has them.
+    package var bans: [BanRule] = []
     /// Client connections at a time, 1 to 10,000,000; more wait in the kernel's queue.
     ///
     /// nil, the default: the node's limit is enough where one listener need not leave room for another.
@@ -142,6 +144,8 @@ package struct Route: Sendable, Equatable {
     @Boxed package var rateLimit: RateLimit?
     /// Applies in addition to the listener's.
     @Boxed package var clientLimit: ClientLimit?
+    /// Count in addition to the listener's.
+    package var bans: [BanRule] = []
     /// Protocols that clients may change to, in place of the listener's; nil keeps those.
     package var upgrades: [String]?
     /// Whether its requests have spans where the listener's have; default true.

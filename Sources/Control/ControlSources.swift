@@ -51,6 +51,9 @@ package struct ControlSources: Sendable {
     /// Whether the process works; asked at each probe, so it must be cheap.
     package var live: @Sendable () -> Bool
 
+    /// Nil at a node that has no such routes.
+    package var bans: (any BanDesk)?
+
     /// Gathers the functions; commands that none is given for are refused.
     package init(
         status: @escaping @Sendable () async -> StatusReport,

@@ -2,6 +2,7 @@ import Certificates
 import Cluster
 import Control
 import Gossip
+import Routing
 import Statistics
 
 /// All metrics but those of the process, each in a line: its name, what it is, and its value in a report.
@@ -52,6 +53,13 @@ enum Metrics {
     private static let spans: [Metric<NodeReport>] = [
         .counter("apus_spans_exported_total", "Spans that a collector took.") { $0.exportedSpans },
         .counter("apus_spans_lost_total", "Spans that no collector has, by reason.", by: "reason") { $0.lostSpans },
+    ]
+
+    static func families(of service: BanService) -> [MetricFamily] { MetricFamily.all(self.bans, [([], service)]) }
+
+    private static let bans: [Metric<BanService>] = [
+        .gauge("apus_bans", "Bans and operators' limits that hold.") { $0.count },
+        .counter("apus_bans_made_total", "Bans that rules have made at this node.") { $0.book.madeCount },
     ]
 
     // MARK: Listeners

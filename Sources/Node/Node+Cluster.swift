@@ -23,10 +23,12 @@ extension Node {
         var logger: Logger
         /// Answers members that ask for the objects of Kubernetes; nil without any.
         let ingresses: IngressController?
+        let questions: MemberQuestions
 
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingresses = Node.ingressController(for: configuration)
+            self.questions = MemberQuestions(node: name, hasKey: configuration.sharesSecrets)
         }
     }
 
@@ -56,7 +58,7 @@ extension Node {
         let section = part.configuration.cluster?.forInstance(part.instance)
         var hooks = ClusterHooks()
         let additions = PoolAdditions { discovery.apply($0) }
-        let (dataPlane, quic) = (proxy.cluster, proxy.quic)
+        let (dataPlane, quic, questions) = (proxy.cluster, proxy.quic, part.questions)
         if section == nil {
             hooks.onView = { view in
                 dataPlane.apply(view.decisions)
@@ -68,12 +70,13 @@ extension Node {
                 quic.apply(view)
                 additions.apply(view.decisions)
                 certificates.apply(view)
+                questions.apply(view)
             }
             hooks.onCertificateDigest = { certificates.announced($1, by: $0) }
             hooks.certificates = { certificates.answer($0, of: $1) }
             hooks.nameList = { discovery.list(for: $0) }
             let ingresses = part.configuration.sharesSecrets ? part.ingresses : nil
-            hooks.onInquiry = { ingresses?.answer($0) ?? observer.answer($0) }
+            hooks.onInquiry = { questions.answer($0) ?? ingresses?.answer($0) ?? observer.answer($0) }
             hooks.onLoad = { member, report, now in
                 dataPlane.receive(report, from: member, at: now)
                 review.heard(report, at: now)
@@ -103,6 +106,7 @@ extension Node {
         guard section != nil else { return cluster }
         discovery.apply(MemberLists(of: cluster))
         certificates.share(with: cluster)
+        questions.use(cluster)
         return cluster
     }
 

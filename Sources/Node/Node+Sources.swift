@@ -13,8 +13,7 @@ import Statistics
 extension Node {
     /// The functions by which the endpoints get reports and carry out commands.
     static func sources(
-        name: String,
-        instance: Int?,
+        _ part: ClusterPart,
         proxy: ProxyServer,
         discovery: Discovery,
         readiness: Readiness,
@@ -24,7 +23,7 @@ extension Node {
         certificates: CertificateKeeper,
         cluster: ClusterService?
     ) -> ControlSources {
-        let started = ContinuousClock.now
+        let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
         let listed = ListedBackends(cluster: decisions, discovery: discovery, reload: reload)
         let desk = DecisionDesk(cluster: decisions, discovery: discovery)
         let asked = Observer.Asked(name: name, cluster: cluster) { inFlight in

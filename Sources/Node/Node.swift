@@ -3,14 +3,12 @@ import Certificates
 import Cluster
 import Control
 package import Discovery
-import Files
 import Glibc
 package import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import Proxy
-import Routing
 import ServiceLifecycle
 import Systemd
 import UnixSignals
@@ -31,6 +29,7 @@ package final class Node: Sendable {
     private let cluster: ClusterService
     private let review: DecisionReview
     private let endpoints: [any Service]
+    private let common: CommonWork
     private let containers: ContainerService
     private let ingresses: IngressService?
     private let admin: AdminServer?
@@ -58,9 +57,8 @@ package final class Node: Sendable {
         watching containers: @escaping ContainerSource = Node.noContainers,
         reading load: @escaping @Sendable () throws(BadConfiguration) -> Configuration = Node.noFile
     ) throws {
-        var logger = logger
         self.name = Self.name(configuration.node.name, instance: instance)
-        logger[metadataKey: "node"] = "\(self.name)"
+        let logger = logger.naming(node: self.name)
         let inherited = try InheritedSockets.take()
         let joined = JoinedConfiguration(configuration.using(inherited), first)
         let configuration = joined.whole
@@ -102,9 +100,9 @@ package final class Node: Sendable {
         ) { try operators.readTokens(after: cluster?.readKeysToUse()) }
         self.containers = ContainerService(source: containers, reload: self.reload)
         self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
-        let sources = Self.sources(
-            name: self.name,
-            instance: instance,
+        self.common = CommonWork(part, proxy: proxy, reload: self.reload, lists: lists)
+        let own = Self.sources(
+            part,
             proxy: proxy,
             discovery: discovery,
             readiness: readiness,
@@ -114,6 +112,7 @@ package final class Node: Sendable {
             certificates: self.certificates,
             cluster: cluster
         )
+        let sources = self.common.extend(own)
         (self.admin, self.metrics) = operators.servers(sources, controlGroup, logger)
         self.health = try Self.healthServer(configuration.health, inherited, readiness, sources, controlGroup, logger)
         self.endpoints = [self.health as (any Service)?, self.admin, self.metrics].compactMap { $0 }
@@ -148,35 +147,6 @@ package final class Node: Sendable {
         throw BadConfiguration(["error: this node has no configuration file"])
     }
 
-    /// What is wrong with a regular expression of a route; nil when it can be used.
-    package static func validateRegularExpression(_ pattern: String) -> String? {
-        RegularExpression.validate(pattern)
-    }
-
-    /// What is wrong with a file that a configuration names, such as a certificate; empty when it can be used.
-    ///
-    /// - Parameters:
-    ///   - file: The file and its use.
-    ///   - isStrict: Whether a certificate that is expired or not yet valid is an error. It is for a check in advance, but not
-    ///     for the start of a node, which has other names to serve.
-    /// - Returns: Each with its remedy.
-    package static func validateFile(_ file: ConfiguredFile, isStrict: Bool) -> [FileProblem] {
-        switch file {
-        case .sharedKeys(let path): Self.problems(ofKeys: path)
-        case .clusterKeys(let path): Self.problems(ofClusterKeys: path)
-        case .adminTokens(let path): OperatorPart.problems(ofTokens: path)
-        case .accountKey(let path): CertificateOrder.problems(ofKey: path)
-        case .backends(let path): Self.problems(ofBackends: path, isStrict: isStrict)
-        case .users, .tokenKeys, .passwordHash: AccessFileCheck.problems(of: file)
-        case .page(let path): PageFault.problems(ofPage: path)
-        case .folder(let path): ServedFolder.problems(of: path)
-        case .map(let path, let kind, let ignoresCase):
-            MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
-        case .certificate, .key, .authorities, .revocations, .suppliedCertificate:
-            TLSFileCheck.problems(of: file, isStrict: isStrict)
-        }
-    }
-
     /// Runs until SIGTERM or SIGINT and the drain that follows, or until something fails.
     ///
     /// - Parameter handlesSignals: Whether signals end the node; else the surrounding service group does.
@@ -193,6 +163,7 @@ package final class Node: Sendable {
             throw error
         }
         await self.certificates.restore(self.reload.certificates)
+        await self.common.restore()
         if self.clusterServices.isEmpty { await self.cluster.startAlone() }
         if handlesSignals { await SecondInterrupt.watch() }
         // Shut down in reverse order: the endpoints answer until the data plane is drained.
@@ -204,7 +175,7 @@ package final class Node: Sendable {
         // Pods go on moving while the data plane is drained.
         let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
         let services =
-            signals + self.endpoints + clusterServices + ingresses + [
+            signals + self.endpoints + clusterServices + ingresses + self.common.services + [
                 self.observer, self.review,
                 ProxyService(
                     untilBound: {
@@ -255,6 +226,7 @@ package final class Node: Sendable {
     private func end() async {
         await self.proxy.shutdown()
         await self.cluster.close()
+        self.common.end()
         try? await self.controlGroup.shutdownGracefully()
     }
 
@@ -359,5 +331,13 @@ struct NoHealthSocket: Error, CustomStringConvertible {
 
     var description: String {
         "health: systemd passed no stream socket named \(name), and health has no address"
+    }
+}
+
+extension Logger {
+    fileprivate func naming(node name: String) -> Logger {
+        var logger = self
+        logger[metadataKey: "node"] = "\(name)"
+        return logger
     }
 }

@@ -71,6 +71,9 @@ final class Reload: Sendable {
     /// The configuration in force, as the file has it.
     var file: Configuration { self.present.withLockedValue { $0.file } }
 
+    /// The configuration in force, with all that is added to the file's.
+    var whole: Configuration { self.present.withLockedValue { $0.whole } }
+
     /// All that is wrong with what others than the file add.
     var allFaults: [PartFault] { self.present.withLockedValue { $0.faults } }
 

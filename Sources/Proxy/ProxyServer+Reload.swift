@@ -140,8 +140,14 @@ extension ProxyServer {
         var quic: [String: [QUICSockets]] = [:]
     }
 
-    private func plan(_ configuration: Configuration, listeners: [OpenListener]) throws -> ListenerPlan {
+    /// Reads what the settings of all listeners of a configuration are built with.
+    func readForListeners(_ configuration: Configuration) throws {
         try self.maps.read(configuration)
+        self.neverBanned.withLockedValue { $0 = configuration.neverBanned }
+    }
+
+    private func plan(_ configuration: Configuration, listeners: [OpenListener]) throws -> ListenerPlan {
+        try self.readForListeners(configuration)
         var plan = ListenerPlan()
         plan.removed = listeners
         do {

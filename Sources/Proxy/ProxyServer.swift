@@ -8,7 +8,7 @@ package import Logging
 import Logs
 import NIOConcurrencyHelpers
 package import NIOCore
-import Routing
+package import Routing
 import Statistics
 package import Systemd
 
@@ -32,6 +32,9 @@ package final class ProxyServer: Sendable {
     let buckets = BucketTable(salt: .random(in: .min ... .max))
     /// How many connections each client has, for all limits on that; they outlive a reload as well.
     let clientCounts = ClientCounts()
+    package let bans: BanBook
+    /// As of the configuration whose listeners are being built.
+    let neverBanned = NIOLockedValueBox<[AddressRange]>([])
     /// Clients that limits turned away, until the log tells of them.
     let refused = NIOLockedValueBox(RefusedClients())
     /// What the log has of certificates that are about to expire: once a day.
@@ -168,8 +171,7 @@ package final class ProxyServer: Sendable {
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now },
         seed: UInt64
     ) throws {
-        self.version = version
-        self.stickyKeys = stickyKeys
+        (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanBook(node: nodeName))
         (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
         (self.controlLoop, self.logger) = (controlLoop, logger)
         var random = FastGenerator(seed: seed)
@@ -232,7 +234,7 @@ package final class ProxyServer: Sendable {
     package func bindListeners() async throws {
         do {
             let configuration = self.state.withLockedValue { $0.configuration }
-            try self.maps.read(configuration)
+            try self.readForListeners(configuration)
             self.quic.use(try self.quic.readKeys(for: configuration))
             for listener in configuration.listeners {
                 let bound = try self.bind(listener)

@@ -109,6 +109,27 @@ package struct Packer {
         position += length
     }
 
+    /// Bytes of any kind.
+    package mutating func data(_ value: inout [UInt8]) {
+        var length = value.count
+        guard isReading else {
+            number(&length)
+            bytes.append(contentsOf: value)
+            return
+        }
+        guard position < end else { return }
+        number(&length)
+        guard length <= end - position else { return fail() }
+        value = Array(bytes[position..<position + length])
+        position += length
+    }
+
+    package mutating func texts(_ values: inout [String]) {
+        var records = values.map { PackedText(text: $0) }
+        list(&records)
+        values = records.map(\.text)
+    }
+
     /// A text that may be missing; an empty one is.
     package mutating func text(_ value: inout String?) {
         var text = value ?? ""
@@ -174,4 +195,18 @@ package struct Packer {
         end = outerEnd
         if isBroken { position = end }
     }
+}
+
+/// An element of a list of texts.
+private struct PackedText: Packable {
+    var text = ""
+
+    mutating func pack(_ packer: inout Packer) { packer.text(&text) }
+}
+
+/// A question or an answer that has nothing to say.
+package struct NoContent: Packable, Sendable {
+    package init() {}
+
+    package mutating func pack(_ packer: inout Packer) {}
 }

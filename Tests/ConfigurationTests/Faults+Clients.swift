@@ -61,9 +61,10 @@ extension ErrorTextTests {
             "8:5",
             """
             listeners.web.proxy_protocol: unknown key; known keys are socket, address, protocol, routes, pool, limits, \
-            timeouts, tls, http2, http3, upgrades, sessions, traces, accept_proxy, trusted_proxies, trusted_fields, \
+            timeouts, tls, http2, http3, upgrades, sessions, traces, accept_from, ban, accept_proxy, \
+            trusted_proxies, trusted_fields, \
             via, max_connections, max_requests, rate_limit, client_limit, error_pages, intercept_errors, compression, \
-            rewrite_back, response_rules, basic_auth, forward_auth, jwt, cors, request_id
+            rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
         ),
         Fault(

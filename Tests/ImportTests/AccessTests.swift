@@ -174,7 +174,10 @@ import Testing
             ),
         ]
         for imported in imported {
-            #expect(imported.yaml.contains("client_certificates: {ca: /ca.pem, crl: /gone.pem}"), "\(imported.yaml)")
+            #expect(
+                imported.yaml.contains("client_certificates: {ca: /ca.pem, crl: /gone.pem"),
+                "\(imported.yaml)"
+            )
             #expect(imported.outcome.remarks.isEmpty)
         }
     }

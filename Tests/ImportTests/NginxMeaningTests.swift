@@ -65,7 +65,10 @@ import Testing
     func callsWithTLS() throws {
         let trusted = "grpc_ssl_verify on; grpc_ssl_trusted_certificate /users; grpc_ssl_name b.example;"
         let (_, imported) = try routes("location / { \(trusted) grpc_pass grpcs://10.0.0.1:443; }")
-        #expect(imported.yaml.contains("tls: {ca: /users, server_name: b.example}"), "\(imported.yaml)")
+        #expect(
+            imported.yaml.contains("tls: {ca: /users, verify_depth: 1, server_name: b.example}"),
+            "\(imported.yaml)"
+        )
     }
 
     @Test("pages of other sites get no pictures, and all others do")

@@ -62,10 +62,10 @@ enum PureModules {
     static let names: Set<String> = [
         "HTTPWire", "Multiplexing", "Encoders", "Balancing", "Health", "Statistics", "Tracing", "Cryptography",
         "Access",
-        "Gossip", "Configuration", "Import",
+        "Gossip", "Configuration", "Import", "Sharing",
     ]
     /// The modules that pure ones may import.
-    static let foundations: Set<String> = ["Base", "Cryptography", "HTTPWire", "Configuration"]
+    static let foundations: Set<String> = ["Base", "Cryptography", "HTTPWire", "Configuration", "Statistics"]
     static let forbidden: Set<String> = ["Glibc", "Musl", "Foundation", "Dispatch", "Logging", "CLinux", "CSystemd"]
 }
 

@@ -26,7 +26,7 @@ package enum TLSFileCheck {
                 return try RevocationLists.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
                 return self.problems(of: supplied, now: now)
-            case .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .page, .users, .tokenKeys,
+            case .addresses, .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .page, .users, .tokenKeys,
                 .passwordHash, .folder, .map:
                 return []
             case .key(let path, let certificate):

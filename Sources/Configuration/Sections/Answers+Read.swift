@@ -24,7 +24,7 @@ extension Answers {
     }
 
     /// What `404` or `5xx` stands for.
-    fileprivate static func statuses(_ text: String) -> ClosedRange<Int>? {
+    static func statuses(_ text: String) -> ClosedRange<Int>? {
         switch text.lowercased() {
         case "4xx": 400...499
         case "5xx": 500...599

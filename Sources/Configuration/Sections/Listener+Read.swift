@@ -11,7 +11,7 @@ extension Listener {
             [
                 "socket", "address", "protocol", "routes", "pool", "limits", "timeouts", "tls", "http2", "http3",
                 "upgrades",
-                "sessions", "traces", "accept_from",
+                "sessions", "traces", "accept_from", "ban",
             ]
             + clientKeys + limitKeys + Answers.keys + AccessKeys.names
         guard let section = Section(entry.field, keys: keys) else { return nil }
@@ -25,6 +25,8 @@ extension Listener {
             }
         let peers = section.field("accept_from")?.addressRanges() ?? []
         listener?.acceptFrom = peers
+        let bans = BanRule.readAll(section, of: kind == "udp" || kind == "tcp" ? .layer4 : .listener)
+        listener?.bans = bans
         return listener
     }
 

@@ -4,7 +4,7 @@ extension Route {
     /// Keys for what a route does with requests before they go to its target.
     static let actionKeys = [
         "rewrite", "request_headers", "response_headers", "mirror", "timeouts", "limits", "retries", "rate_limit",
-        "client_limit", "upgrades", "traces",
+        "client_limit", "upgrades", "traces", "ban",
     ]
     /// Those of them that matter for files, too.
     private static let fileKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
@@ -25,11 +25,12 @@ extension Route {
         limits = section.read("limits", default: Limits(), Limits.read)
         rateLimit = section.readOptional("rate_limit", RateLimit.read)
         clientLimit = section.readOptional("client_limit", ClientLimit.read)
+        bans = BanRule.readAll(section, of: .route)
         retries = section.readOptional("retries", Retries.readRoute)
         upgrades = section.readOptional("upgrades") { $0.upgrades() }
         isTraced = section.read("traces", default: true) { $0.boolean() }
         guard let own = ownAnswer else { return }
-        let useful = ["response_headers", "traces"] + (files == nil ? [] : Self.fileKeys)
+        let useful = ["response_headers", "traces", "ban"] + (files == nil ? [] : Self.fileKeys)
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which no backend sees; remove it")
         }

@@ -27,6 +27,9 @@ struct AdminAdmission: Sendable {
         return "commands go by a Unix socket alone here, see admin.commands"
     }
 
+    /// Whether clients have to prove something here, by the rights of a socket's file or by a token.
+    var showsPeople: Bool { isSocket || tokens != nil }
+
     /// Throws why a request is not answered; `use` is what its route is for.
     func check(_ request: ControlRequest, _ use: RouteTable.Use) throws(RouteTable.Refusal) {
         let isCommand = use == .command || use == .openCommand
@@ -38,10 +41,10 @@ struct AdminAdmission: Sendable {
                 let message = "a token of this node's admin.token_file is needed; apus takes it from --token-file"
                 throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
-        } else if use == .command {
+        } else if use == .command || use == .personal {
             throw Refusal(
                 .forbidden,
-                "this command goes by a Unix socket or with a token: add a socket such as unix:/run/apus/admin.sock to "
+                "this \(isCommand ? "command" : "report") goes by a Unix socket or with a token: add a socket such as unix:/run/apus/admin.sock to "
                     + "admin.address, or set admin.token_file"
             )
         }

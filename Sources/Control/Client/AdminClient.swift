@@ -154,6 +154,20 @@ package struct AdminClient: Sendable {
         try body(of: exchange(command: "PUT", path, json))
     }
 
+    /// The document at a path.
+    package func read<Value: Decodable>(_ type: Value.Type, at path: String) throws(AdminClientError) -> Value {
+        try decode(type, from: get(path))
+    }
+
+    /// Sends a command, and reads the answer.
+    func send<Value: Decodable>(_ method: String, _ path: String, _ command: some Encodable) throws(AdminClientError)
+        -> Value
+    {
+        // Commands have texts and whole numbers, which can always be encoded.
+        let json = String(decoding: (try? JSONDocument.encode(command)) ?? [], as: UTF8.self)
+        return try decode(Value.self, from: body(of: exchange(command: method, path, json)))
+    }
+
     /// Passes a request on.
     ///
     /// - Parameters:

@@ -118,6 +118,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
         allow(limits.exchange, context)
         request = ControlRequest(head)
+        request?.peer = context.remoteAddress?.ipAddress
         if head.version != .http1_0, head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
             let interim = HTTPResponseHead(version: .http1_1, status: .continue)
             context.writeAndFlush(wrapOutboundOut(.head(interim)), promise: nil)

@@ -11,6 +11,10 @@ struct ControlRequest: Sendable {
     var body: [UInt8] = []
     /// Why the client may send no commands here; nil when it may.
     var commandsRefused: String?
+    /// Whether the client may be told addresses and paths of people.
+    var showsPeople = true
+    /// The address that it came from; nil for a Unix socket.
+    var peer: String?
 
     /// Begins with a request's head; the body is added as it arrives.
     init(_ head: HTTPRequestHead) {

@@ -25,7 +25,7 @@ enum ControlRoutes {
             get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
         ]
         return probes(sources) + reports + OverviewRoutes.all(sources) + CommandRoutes.all(sources)
-            + DecisionRoutes.all(sources)
+            + DecisionRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
     }
 
     static func metrics(_ sources: ControlSources) -> RouteTable.Entry {

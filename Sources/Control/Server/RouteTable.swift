@@ -27,6 +27,8 @@ struct RouteTable: Sendable {
         case probe
         /// Tells more about the node or the cluster.
         case report
+        /// Tells addresses and paths of people, so it needs a Unix socket or a token.
+        case personal
         /// Changes something, or makes other members work.
         case command
         /// A command that needs no token on TCP where the node has none, as in releases that knew no tokens; new commands must
@@ -85,6 +87,7 @@ struct RouteTable: Sendable {
             try admission?.check(request, route.use)
             var request = request
             request.commandsRefused = admission?.commandsRefused
+            request.showsPeople = admission?.showsPeople ?? true
             return try await route.answer(request)
         } catch let refusal as Refusal {
             var response = ControlResponse.error(refusal.status, refusal.message)

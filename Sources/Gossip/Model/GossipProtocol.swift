@@ -8,8 +8,8 @@ package enum GossipProtocol {
     package static let first: UInt8 = 1
     /// The number of this release: 2 adds the number itself, 3 the question which members one reaches, 4 the backends that
     /// operators added and removed, 5 the question what a host name resolves to, 6 the sharing of certificates, and questions
-    /// between the members' programs.
-    package static let own: UInt8 = 6
+    /// between the members' programs, 7 such questions with a topic.
+    package static let own: UInt8 = 7
     /// From this number on a member answers which members it reaches.
     static let paths: UInt8 = 3
     /// From this number on a member supports ``Decision/Kind/addition``, and is sent them.
@@ -20,4 +20,6 @@ package enum GossipProtocol {
     package static let inquiries: UInt8 = 6
     /// From this number on a member can share certificates.
     package static let certificates: UInt8 = 6
+    /// From this number on a member's program answers questions that begin with a topic, such as those about bans.
+    package static let topics: UInt8 = 7
 }

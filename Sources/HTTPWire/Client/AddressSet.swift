@@ -21,6 +21,25 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
         )
     }
 
+    /// Reads an address, or a network such as `10.0.0.0/8`; nil for anything else.
+    package init?(_ text: some StringProtocol) {
+        let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+        guard let address = IPAddress(parts[0]) else { return nil }
+        let bits = address.isIPv4 ? 32 : 128
+        guard let prefix = parts.count == 1 ? bits : UInt8(parts[1]).map(Int.init), prefix <= bits else { return nil }
+        self.init(address, prefix: prefix)
+    }
+
+    /// As people write it; a network of one address is that address.
+    package var text: String {
+        prefix == 128 ? address.text : "\(address.text)/\(address.isIPv4 ? prefix - 96 : prefix)"
+    }
+
+    /// Its last address.
+    package var last: IPAddress {
+        IPAddress(high: address.high | ~Self.mask(prefix), low: address.low | ~Self.mask(prefix - 64))
+    }
+
     /// Whether an address lies in it; an IPv4 address never lies in a network of IPv6, however large.
     @inline(__always)
     package func contains(_ other: IPAddress) -> Bool {

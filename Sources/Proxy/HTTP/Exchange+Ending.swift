@@ -13,6 +13,7 @@ extension Exchange {
         self.count(now: now)
         self.pool = nil
         self.connection.forgetClient()
+        self.suspectByAddress()
         if let log = self.worker.accessLog { self.logLine = Accounting.beginLine(of: self, in: log) }
         self.openToOrigin(of: head)
         self.answer(reason, now: now)

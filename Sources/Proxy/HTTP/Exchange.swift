@@ -109,6 +109,10 @@ final class Exchange {
         if let answer = listener.settings.challenges?.answer(to: self.view(raw).path) {
             return self.prepare(for: .answer(answer), raw)
         }
+        if let ban = listener.settings.bans?.refusal(of: connection.client.address, now: now) {
+            if ban.reason != .banned { self.suspectByAddress() }
+            return self.prepare(for: .refusal(Refusal(ban.reason, retryAfter: ban.retryAfter)), raw)
+        }
         var search = RouteSearch(body: self.requestBody.isComplete ? .unusable : .unread)
         if let gate = listener.settings.gate {
             let verdict = self.ask(gate, raw, now: now)
@@ -301,19 +305,6 @@ final class Exchange {
         self.connect(to: backend, of: pool, now: now)
     }
 
-    /// Does what follows when a backend has failed, or when something did not come in time.
-    func proceed(_ step: consuming Failover.Step, now: UInt64) {
-        switch consume step {
-        case .wait: break
-        case .send(let lease, let pool): self.send(lease, of: pool, now: now)
-        case .reconnect(let backend, let pool): self.connect(to: backend, of: pool, now: now)
-        case .pick(let pool, let reason): self.pick(from: pool, orAnswer: reason, now: now)
-        case .lackBackend(let pool, let reason): self.lackBackend(in: pool, because: reason, now: now)
-        case .finish(let reason): self.finish(reason, now: now)
-        case .giveUp(let reason): self.giveUp(reason, now: now)
-        }
-    }
-
     /// Writes the request, as far as it is there, to a connection that is now this exchange's.
     func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
         self.upstream = upstream
@@ -395,6 +386,7 @@ final class Exchange {
         self.session = nil
         self.forgetReplay()
         Accounting.count(self, reason, extras?.fault, now: now)
+        if let extras, reason != .banned { Accounting.judgeSuspects(of: self, extras) }
         if let line = self.logLine.take() { Accounting.end(line, of: self, extras, reason, trace: trace, now: now) }
     }
 }

@@ -48,6 +48,10 @@ final class ExchangeExtras {
     /// Why no backend that was tried could have the request, before it entered the pool's queue.
     var reasonBefore: AnswerReason?
     var slots = RequestSlots()
+    /// Whom the request may count against, by each rule of `ban`.
+    var suspects: [Suspect] = []
+    /// Whether its password or token was wrong.
+    var hasFailedToSignIn = false
     /// The protocol that the backend was asked to change to, as the client wrote it; nil for none.
     var upgrade: [UInt8]?
     /// Names of the answer's trailers that belong to the backend's connection, and are not forwarded.

@@ -35,7 +35,8 @@ extension ProxyServer {
             clients: self.clientCounts,
             findings: self.findings,
             issued: self.issued,
-            maps: self.maps.present
+            maps: self.maps.present,
+            bans: (self.bans, self.neverBanned.withLockedValue { $0 })
         )
     }
 

@@ -63,6 +63,8 @@ struct ListenerSettings: Sendable {
     let challenges: ChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
     var gate: RequestGate?
+    /// Nil for the node's own requests, and for a listener that shares nothing with others.
+    var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
     let arrivalLimits: ArrivalLimits?
     /// The answer rules where no route has its own; nil for none.
@@ -127,6 +129,8 @@ struct ListenerSettings: Sendable {
         var issued: IssuedCertificates?
         /// The configuration's maps; nil without any.
         var maps: ValueMaps?
+        /// The node's bans, and the clients that they do not hold for.
+        var bans: (book: BanBook, excepted: [AddressRange])?
     }
 
     /// The settings of a listener.
@@ -150,13 +154,11 @@ struct ListenerSettings: Sendable {
         self.via = listener.via.map { ViaField($0) }
         let limits = limits ?? Limits(slots: ListenerSlots(listener), buckets: BucketTable(sets: 1))
         self.slots = limits.slots
-        let maker = RateLimiterMaker(listener: listener.name, table: limits.buckets, clients: limits.clients)
+        let maker = limits.maker(for: listener)
+        self.bans = maker.bans
         self.arrivalLimits = ArrivalLimits(listener, maker: maker)
         self.challenges = ChallengeResponder(limits.issued, listener: listener)
-        self.gate = RequestGate(
-            limits: maker.limits(listener.rateLimit, listener.clientLimit),
-            slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
-        )
+        self.gate = RequestGate(listener, maker: maker, limits: limits)
         self.traces = TraceSettings(listener)
         self.maps = limits.maps
         let shelf = PageShelf()
@@ -173,10 +175,8 @@ struct ListenerSettings: Sendable {
         self.origins = OpenOrigins(listener)
         self.identity = IdentityNames(listener)
         self.streamRouter = listener.streams.map { StreamRouter($0) }
-        self.headLimits = HeadLimits(
-            headerSize: listener.limits.headerSize,
-            headerFields: listener.limits.headerFields
-        )
+        let head = listener.limits
+        self.headLimits = HeadLimits(headerSize: head.headerSize, headerFields: head.headerFields)
         self.bodySizeMax = listener.limits.bodySize.map { UInt64($0) } ?? .max
         self.headTimeout = listener.timeouts.head.nanoseconds
         self.bodyTimeout = listener.timeouts.body.nanoseconds
@@ -194,7 +194,7 @@ struct ListenerSettings: Sendable {
         let takesTunnels = listener.routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
         self.http2 = HTTP2Configuration(
             serving: self.headLimits,
-            streams: listener.limits.concurrentStreams,
+            streams: head.concurrentStreams,
             takesTunnels: takesTunnels
         )
         let handshakes = listener.tls?.handshakes ?? .defaults
@@ -205,6 +205,22 @@ struct ListenerSettings: Sendable {
         self.sessions = SessionSettings(listener)
         let parameters = listener.routes.compactMap { $0.authentication?.tokenParameter }
         self.tokenParameters = parameters.isEmpty ? nil : Set(parameters.map { Array($0.utf8) })
+    }
+}
+
+extension ListenerSettings.Limits {
+    fileprivate func maker(for listener: Listener) -> RateLimiterMaker {
+        let bans = self.bans.map { ListenerBans(listener, excepted: $0.excepted, book: $0.book, buckets: self.buckets) }
+        return RateLimiterMaker(listener: listener.name, table: self.buckets, clients: self.clients, bans: bans)
+    }
+}
+
+extension RequestGate {
+    fileprivate convenience init?(_ listener: Listener, maker: RateLimiterMaker, limits: ListenerSettings.Limits) {
+        self.init(
+            limits: maker.limits(listener.rateLimit, listener.clientLimit, bans: listener.bans),
+            slots: [listener.maxRequests.map { _ in limits.slots.requests }, limits.requests].compactMap(\.self)
+        )
     }
 }
 

@@ -47,8 +47,9 @@ final class LoopListener: @unchecked Sendable {
 extension LoopListener {
     /// Whether a new connection or session of a peer is closed before anything is read from it; that is counted.
     func turnsAway(_ peer: IPAddress?) -> Bool {
-        guard !self.settings.acceptFrom.isEmpty, !self.settings.acceptFrom.contains(peer) else { return false }
-        self.metrics.reasons[Int(AnswerReason.notAccepted.rawValue)] &+= 1
+        let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
+        guard !isAccepted || self.settings.bans?.turnsAway(peer) == true else { return false }
+        self.metrics.reasons[Int((isAccepted ? AnswerReason.banned : .notAccepted).rawValue)] &+= 1
         return true
     }
 
@@ -60,6 +61,7 @@ extension LoopListener {
         settings.identity = nil
         settings.origins = nil
         settings.gate = nil
+        settings.bans = nil
         settings.answers = nil
         return LoopListener(settings)
     }

@@ -234,6 +234,11 @@ extension StreamConnection: HandshakeOwner {
 extension StreamConnection {
     /// Whether the client is let in, of whom a PROXY header has told by now if there is one; else its connection is reset.
     private func isLetIn(now: UInt64) -> Bool {
+        if self.introduction != nil, self.listener.settings.bans?.turnsAway(self.source.address) == true {
+            self.listener.metrics.reasons[Int(AnswerReason.banned.rawValue)] &+= 1
+            self.end(nil)
+            return false
+        }
         guard let limits = self.listener.settings.arrivalLimits else { return true }
         // A front that speaks for itself, as its health checks do, is no client.
         if let introduction = self.introduction, introduction.route == nil { return true }

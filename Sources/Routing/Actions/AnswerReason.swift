@@ -23,6 +23,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
     case idleTimeout
     case misdirected
     case notAccepted
+    case banned
     // Caused by the configuration.
     case noRoute
     case proxyLoopDetected
@@ -57,6 +58,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         switch self {
         case .malformedRequest, .malformedBody: 400
         case .unauthorized: 401
+        case .banned: 403
         case .noRoute: 404
         case .headTimeout, .bodyTimeout: 408
         case .bodyTooLarge: 413
@@ -84,6 +86,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         switch self.status {
         case 400: "Bad Request"
         case 401: "Unauthorized"
+        case 403: "Forbidden"
         case 404: "Not Found"
         case 408: "Request Timeout"
         case 413: "Content Too Large"
@@ -107,7 +110,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
             .bodyTimeout, .notImplemented, .versionNotSupported, .clientGone, .clientStalled, .malformedProxyHeader,
             .misdirected:
             "http_request_error"
-        case .rateLimited, .clientLimit, .unauthorized, .notAccepted: "http_request_denied"
+        case .rateLimited, .clientLimit, .unauthorized, .notAccepted, .banned: "http_request_denied"
         case .idleTimeout: "connection_read_timeout"
         case .noRoute: "destination_not_found"
         case .proxyLoopDetected: "proxy_loop_detected"
@@ -158,6 +161,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         case .idleTimeout: "idle_timeout"
         case .misdirected: "misdirected_request"
         case .notAccepted: "not_accepted"
+        case .banned: "banned"
         case .noRoute: "no_route"
         case .proxyLoopDetected: "proxy_loop_detected"
         case .noBackend: "no_backend"
@@ -190,6 +194,8 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         switch self {
         // DEADLINE_EXCEEDED
         case .responseTimeout, .headTimeout, .bodyTimeout, .responseStalled: 4
+        // PERMISSION_DENIED
+        case .banned: 7
         // RESOURCE_EXHAUSTED
         case .headTooLarge, .targetTooLong, .bodyTooLarge, .rateLimited, .clientLimit: 8
         // UNIMPLEMENTED

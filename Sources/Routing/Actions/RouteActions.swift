@@ -36,7 +36,9 @@ package final class RouteActions: Sendable {
     init(_ route: Route, at place: Int, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
         self.place = place
         self.hasPathJudge = route.hasPathJudge
-        self.limits = limiters?.limits(route.rateLimit, route.clientLimit, route: route.countedAs ?? "\(place)") ?? []
+        self.limits =
+            limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: route.countedAs ?? "\(place)")
+            ?? []
         self.files = route.files.map { ServedFolder($0) }
         self.hasOnlyFiles = route.hasOnlyFiles
         self.target =

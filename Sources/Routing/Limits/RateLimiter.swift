@@ -53,19 +53,29 @@ package struct RateLimiterMaker: Sendable {
     private let listener: String
     private let table: BucketTable
     private let clients: ClientCounts
+    package let bans: ListenerBans?
 
     /// Makes those of the listener with this name, whose buckets and counts are in these tables.
-    package init(listener: String, table: BucketTable, clients: ClientCounts = ClientCounts()) {
+    package init(
+        listener: String,
+        table: BucketTable,
+        clients: ClientCounts = ClientCounts(),
+        bans: ListenerBans? = nil
+    ) {
+        self.bans = bans
         self.listener = listener
         self.table = table
         self.clients = clients
     }
 
     /// The limits of the listener itself, or of the route with this name, in the order in which requests pass them.
-    package func limits(_ rate: RateLimit?, _ clients: ClientLimit?, route: String? = nil) -> [RequestLimit] {
+    package func limits(_ rate: RateLimit?, _ clients: ClientLimit?, bans: [BanRule] = [], route: String? = nil)
+        -> [RequestLimit]
+    {
         let rate = self.make(rate, route: route).map(RequestLimit.rate)
         let clients = self.make(clients, route: route).map(RequestLimit.clients)
-        return [rate, clients].compactMap(\.self)
+        // Bans come first, since they count what the others refuse.
+        return (self.bans?.limits(bans, owner: self.owner(route)) ?? []) + [rate, clients].compactMap(\.self)
     }
 
     /// The listener's own limit on rates, or that of the route with this name; nil where there is none.

@@ -27,6 +27,12 @@ struct TokenBucket: Sendable, Equatable {
         self.depth = isTooMuch ? Self.depthMax : min(depth, Self.depthMax)
     }
 
+    /// A bucket for so many tokens, which fills up in a minute.
+    init(perMinute count: UInt64) {
+        self.interval = max(1, 60_000_000_000 / count)
+        self.depth = self.interval * count
+    }
+
     /// Takes a token out of a bucket that will be full at `fullAt`; any moment that has passed means that it is full.
     func take(fullAt: UInt64, now: UInt64) -> Result {
         let next = max(fullAt, now) + self.interval

@@ -23,8 +23,8 @@ import Testing
 
     /// The phrases of RFC 9110, section 15, and of RFC 6585 for 429 and 431.
     private static let phrases = [
-        400: "Bad Request", 401: "Unauthorized", 404: "Not Found", 408: "Request Timeout", 413: "Content Too Large",
-        414: "URI Too Long",
+        400: "Bad Request", 401: "Unauthorized", 403: "Forbidden", 404: "Not Found", 408: "Request Timeout",
+        413: "Content Too Large", 414: "URI Too Long",
         421: "Misdirected Request", 429: "Too Many Requests", 431: "Request Header Fields Too Large",
         500: "Internal Server Error",
         501: "Not Implemented",
@@ -65,10 +65,10 @@ import Testing
     }
 
     @Test func a_connection_ends_where_the_client_cannot_be_followed_any_more() {
-        for reason in AnswerReason.allCases where ![401, 404, 421, 429, 502, 503, 504, 0].contains(reason.status) {
+        for reason in AnswerReason.allCases where ![401, 403, 404, 421, 429, 502, 503, 504, 0].contains(reason.status) {
             #expect(reason.endsConnection)
         }
-        for reason in AnswerReason.allCases where [401, 404, 421, 429, 502, 503, 504].contains(reason.status) {
+        for reason in AnswerReason.allCases where [401, 403, 404, 421, 429, 502, 503, 504].contains(reason.status) {
             #expect(!reason.endsConnection)
         }
     }

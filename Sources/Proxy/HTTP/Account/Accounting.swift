@@ -1,4 +1,5 @@
 import Backends
+import Base
 import EventLoops
 import HTTPWire
 import NIOCore
@@ -74,6 +75,17 @@ enum Accounting {
             now: now
         )
         worker.buffers.giveBack(line)
+    }
+
+    /// Counts an exchange against its client, where a rule of `ban` says so.
+    static func judgeSuspects(of exchange: Exchange, _ extras: ExchangeExtras) {
+        guard !extras.suspects.isEmpty else { return }
+        let outcome = Suspect.Outcome(
+            status: exchange.record.status,
+            isOwn: exchange.backend == nil,
+            hasFailedToSignIn: extras.hasFailedToSignIn
+        )
+        for suspect in extras.suspects { suspect.judge(outcome, now: WallClock.milliseconds) }
     }
 
     static func count(_ exchange: Exchange, _ reason: AnswerReason?, _ fault: AnswerFault?, now: UInt64) {

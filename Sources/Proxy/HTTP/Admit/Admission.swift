@@ -13,6 +13,8 @@ enum Admission {
         var postponed: [RequestLimit] = []
         /// Slots that the request has until its end, also when it is refused.
         var slots = RequestSlots()
+        /// Whom the request may count against, by each rule of `ban`.
+        var suspects: [Suspect] = []
     }
 
     /// Asks the limits that every request of a listener has to pass.
@@ -66,6 +68,9 @@ enum Admission {
                 case .counted(let connection): verdict.slots.add(connection)
                 case .refused(let reason): verdict.refusal = Refusal(reason)
                 }
+            case .ban(let rule):
+                guard !isFront, let suspect = rule.suspect(in: request) else { continue }
+                if suspect.isBanned { verdict.refusal = Refusal(.banned) } else { verdict.suspects.append(suspect) }
             }
         }
         return verdict
@@ -132,8 +137,23 @@ extension Exchange {
             isFront: connection.origin?.isFrontItself == true,
             now: now
         )
-        if !verdict.slots.isEmpty { self.useExtras().slots.add(verdict.slots) }
+        self.keep(verdict)
         return verdict
+    }
+
+    /// Lets the listener's rules count a request that is refused before they have seen its head.
+    func suspectByAddress() {
+        for case .ban(let rule) in self.connection.listener.settings.gate?.limits ?? [] {
+            if let suspect = rule.suspect(at: self.connection.client.address) {
+                self.useExtras().suspects.append(suspect)
+            }
+        }
+    }
+
+    /// Keeps what a verdict has for the exchange's end.
+    private func keep(_ verdict: Admission.Verdict) {
+        if !verdict.slots.isEmpty { self.useExtras().slots.add(verdict.slots) }
+        if !verdict.suspects.isEmpty { self.useExtras().suspects += verdict.suspects }
     }
 
     /// Asks limits that were postponed; nil when they let the request in.
@@ -155,7 +175,7 @@ extension Exchange {
             isFront: self.connection.origin?.isFrontItself == true,
             now: self.worker.now
         )
-        if !verdict.slots.isEmpty { self.useExtras().slots.add(verdict.slots) }
+        self.keep(verdict)
         return verdict
     }
 }

@@ -8,6 +8,10 @@ import Routing
 ///
 /// The result is known at once, or found out while the request is held, before a backend is picked and before its body is read.
 enum Authentication {
+    /// Why a request is refused that has no proof at all, as each browser's first one.
+    static let noCredentials = "no credentials"
+    fileprivate static let authorization = RequestField("authorization")
+
     /// Whether a client is let in.
     enum Verdict {
         /// It is let in, and gets these cookies.
@@ -33,7 +37,7 @@ enum Authentication {
     static func look(at request: RequestView, token: [UInt8]?, by gate: RouteAccess.Gate, now: UInt64) -> Finding {
         guard case .proof(let gate) = gate else { return .open(nil) }
         guard let proof = gate.proof(in: request, token: token) else {
-            return .known(.refused(cause: "no credentials", challenge: gate.challenge(isWrong: false)))
+            return .known(.refused(cause: Self.noCredentials, challenge: gate.challenge(isWrong: false)))
         }
         return switch gate.findings.finding(of: proof, now: now) {
         case .good(let found)?: .known(.admitted(found ?? proof.client))
@@ -157,10 +161,13 @@ extension Exchange {
             return destination
         case .refused(let cause, let challenge):
             extras.fault = AnswerFault(cause)
+            extras.hasFailedToSignIn = challenge != nil && cause != Authentication.noCredentials
             if let challenge { self.changeAnswer(adding: [("WWW-Authenticate", Array(challenge.utf8))]) }
             return .refusal(Refusal(.unauthorized))
         case .answered(let answer, let cause):
             extras.fault = AnswerFault(cause)
+            extras.hasFailedToSignIn =
+                answer.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
             return .answer(answer)
         case .unknown(let cause):
             extras.fault = AnswerFault(cause)

@@ -216,3 +216,18 @@ extension BackendFailure {
             }
     }
 }
+
+extension Exchange {
+    /// Does what follows when a backend has failed, or when something did not come in time.
+    func proceed(_ step: consuming Failover.Step, now: UInt64) {
+        switch consume step {
+        case .wait: break
+        case .send(let lease, let pool): self.send(lease, of: pool, now: now)
+        case .reconnect(let backend, let pool): self.connect(to: backend, of: pool, now: now)
+        case .pick(let pool, let reason): self.pick(from: pool, orAnswer: reason, now: now)
+        case .lackBackend(let pool, let reason): self.lackBackend(in: pool, because: reason, now: now)
+        case .finish(let reason): self.finish(reason, now: now)
+        case .giveUp(let reason): self.giveUp(reason, now: now)
+        }
+    }
+}

@@ -1,0 +1,107 @@
+extension BanRule {
+    /// Who has a key `ban`.
+    enum Owner {
+        case listener, route
+        /// A listener with `protocol: tcp` or `udp`, which sees no requests.
+        case layer4
+    }
+
+    private static let ruleLimit = 16
+    private static let listLimit = 256
+    private static let countingKeys = ["count", "within", "for", "max", "key"]
+    private static let durations = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
+
+    /// Reads `ban`: a rule, or a list of them.
+    static func readAll(_ section: Section, of owner: Owner) -> [Self] {
+        guard let field = section.field("ban") else { return [] }
+        // A ban holds for all sites of the node.
+        field.refuseInPart()
+        return field.list(of: "rules", limit: ruleLimit).compactMap { read($0, of: owner) }
+    }
+
+    private static func read(_ field: Field, of owner: Owner) -> Self? {
+        let keys = ["counts", "paths"] + countingKeys + ["except"] + (owner == .route ? [] : ["lists"])
+        guard let section = Section(field, keys: keys) else { return nil }
+        var rule = Self()
+        rule.except = section.field("except")?.addressRanges() ?? []
+        if owner != .route {
+            rule.lists =
+                section.field("lists")?.list(of: "files and URLs", limit: ruleLimit).compactMap(BanList.read) ?? []
+        }
+        let counted = ["counts", "paths"].compactMap { section.field($0) }
+        if owner == .layer4 {
+            for key in counted { key.fail("only listeners with protocol: http see requests; remove it") }
+        }
+        guard !counted.isEmpty else {
+            for key in countingKeys { section.field(key)?.fail("nothing counts; add counts or paths") }
+            _ = section.readOptional("key", Pool.HashKey.read)
+            if field.names == [] { field.fail("bans nobody; add counts, paths or lists") }
+            return rule
+        }
+        rule.readCounting(section)
+        return rule
+    }
+
+    private mutating func readCounting(_ section: Section) {
+        for field in section.field("counts")?.list(
+            of: "refusals, failed_sign_ins, requests and statuses",
+            limit: Self.listLimit
+        ) ?? [] {
+            if let range = field.value.scalar.flatMap(Answers.statuses) {
+                statuses.append(range)
+            } else if let offense = field.value.scalar.flatMap(Offense.init) {
+                offenses.insert(offense)
+            } else {
+                field.failExpecting("refusals, failed_sign_ins, requests, or a status 400 to 599 such as 404 or 4xx")
+            }
+        }
+        for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {
+            guard let path = Route.Path.matched(field) else { continue }
+            if path == "/" { field.fail("is the beginning of all paths; write counts: requests to count them all") }
+            paths.append(path)
+        }
+        count = section.read("count", default: section.field("counts") == nil ? 1 : count) {
+            $0.integer(in: 1...10_000)
+        }
+        window = section.read("within", default: window) { $0.duration(in: .seconds(1) ... .seconds(86_400)) }
+        duration = section.read("for", default: duration) { $0.duration(in: Self.durations) }
+        longest = section.read("max", default: max(longest, duration)) { $0.duration(in: Self.durations) }
+        if longest < duration { section.field("max")?.fail("is shorter than the first ban; raise it, or lower for") }
+        key = section.readOptional("key", Pool.HashKey.read).flatMap { $0 == .clientIP ? nil : $0 }
+        if key == .path { section.field("key")?.fail("would close a path for everybody; use a header or a cookie") }
+    }
+}
+
+extension BanList {
+    fileprivate static func read(_ field: Field) -> Self? {
+        guard case .mapping = field.value else {
+            guard field.value.scalar?.contains("://") == true else { return readFile(field) }
+            return field.webURL(expecting: "the URL of a list of addresses").map { .url(remote($0.text)) }
+        }
+        guard let section = Section(field, keys: ["url", "interval", "headers"]),
+            let url = section.required("url", "where the list is")?.webURL(expecting: "the URL of a list of addresses")
+        else { return nil }
+        var list = remote(url.text)
+        list.interval = section.read("interval", default: list.interval) {
+            $0.duration(in: .seconds(1) ... .seconds(86_400))
+        }
+        list.headers = section.read("headers", default: []) { $0.headerLines(for: .fetch) }
+        return .url(list)
+    }
+
+    /// Bytes of a list at most.
+    package static let sizeMax = 64 << 20
+
+    /// Spamhaus wants an hour between two requests.
+    private static func remote(_ url: String) -> Pool.RemoteList {
+        var list = Pool.RemoteList(url: url)
+        (list.interval, list.timeout, list.sizeMax) = (.seconds(3_600), .seconds(30), sizeMax)
+        return list
+    }
+
+    private static func readFile(_ field: Field) -> Self? {
+        guard let path = field.absolutePath(of: "a list of addresses, or its URL") else { return nil }
+        field.report.expect(file: .addresses(path), at: field)
+        return .file(path)
+    }
+}

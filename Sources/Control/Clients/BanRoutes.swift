@@ -1,0 +1,109 @@
+import ApusConfiguration
+import NIOHTTP1
+
+/// `GET`, `POST` and `DELETE` of `/v1/bans`.
+enum BanRoutes {
+    static let path = "/v1/bans"
+    private static let sample = #"{"client": "192.0.2.7", "expires": "1h"}"#
+
+    static func all(_ desk: any BanDesk) -> [RouteTable.Entry] {
+        let list = RouteTable.Entry(method: .GET, path: .exactly(path), use: .personal) { request in
+            let query = try Query(request.query, keys: ["client", "most"])
+            let most = min(query["most"].flatMap { Int($0) } ?? 1_000, 50_000)
+            guard let report = await desk.report(client: query["client"], most: max(0, most)) else {
+                throw RouteTable.Refusal(
+                    .badRequest,
+                    "client must be an address, a network or a key as the list has it"
+                )
+            }
+            return try .json(report)
+        }
+        return [list]
+            + [HTTPMethod.POST, .DELETE].map { method in
+                CommandRoutes.command(method, .exactly(path)) { request in
+                    let order = try order(request)
+                    let outcome = await desk.carryOut(order)
+                    try CommandRoutes.check(outcome)
+                    var report = await desk.report(client: order.client, most: 1) ?? BansDocument()
+                    report.notKept = outcome.reasonNotKept
+                    return try .json(report)
+                }
+            }
+    }
+
+    private static func order(_ request: ControlRequest) throws(CommandBody.Problem) -> BanOrder {
+        let isBan = request.method == .POST
+        let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
+        let object = try CommandBody.read(request.body, keys: keys, sample: sample)
+        guard case .text(let client)? = object["client"] else {
+            throw .init(message: "must have a client, as \(sample) has")
+        }
+        var order = BanOrder(
+            client: client,
+            duration: isBan ? try CommandBody.expiry(object["expires"] ?? .text("1h")) : nil
+        )
+        switch object["limit"] {
+        case nil, .null: break
+        case .integer(let limit) where (1...1_000_000).contains(limit): order.limit = limit
+        default: throw .init(message: "limit must be 1 to 1000000 requests a minute")
+        }
+        if case .text(let reason)? = object["reason"] { order.reason = reason }
+        if case .text(let address)? = object["from"] { order.own.append(address) }
+        // The page may be behind a listener of Apus itself.
+        let forwarded = request.headers[canonicalForm: "X-Forwarded-For"].map(String.init)
+        order.own += forwarded + [request.peer].compactMap(\.self)
+        return order
+    }
+
+    /// The body that ``order(_:)`` reads.
+    fileprivate struct Body: Encodable {
+        var client: String
+        var expires: String?
+        var limit: Int?
+        var reason: String?
+        var from: String?
+    }
+}
+
+extension AdminClient {
+    /// The path that asks for the newest bans, or for those of a client.
+    package static func bansPath(client: String?, most: Int) -> String {
+        "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(PathName.encoded($0))" } ?? "")
+    }
+
+    /// Returns what holds for the client afterwards.
+    package func send(_ order: BanOrder) throws(AdminClientError) -> BansDocument {
+        guard let duration = order.duration else {
+            return try send("DELETE", BanRoutes.path, BanRoutes.Body(client: order.client))
+        }
+        let body = BanRoutes.Body(
+            client: order.client,
+            expires: duration.text,
+            limit: order.limit,
+            reason: order.reason,
+            from: order.own.first
+        )
+        return try send("POST", BanRoutes.path, body)
+    }
+}
+
+extension ReportText {
+    /// The lines of `apus bans`; `now` is the time in seconds since 1970.
+    package static func bans(_ report: BansDocument, now: Double) -> [String] {
+        var table = TextTable([
+            ("CLIENT", .left), ("IS", .left), ("ENDS IN", .left), ("AGO", .left), ("BY", .left), ("REASON", .left),
+        ])
+        for ban in report.bans {
+            table.add([
+                ban.client, ban.limit.map { "limited to \($0)/min" } ?? "banned", uptime(seconds: ban.until - now),
+                uptime(seconds: now - ban.since), ban.origin, ban.reason,
+            ])
+        }
+        var lines = report.count == 0 ? ["no bans"] : table.lines
+        if report.count > report.bans.count { lines.append("and \(report.count - report.bans.count) earlier ones") }
+        guard !report.lists.isEmpty else { return lines }
+        var lists = TextTable([("LIST", .left), ("ENTRIES", .right), ("ERROR", .left)])
+        for list in report.lists { lists.add([list.name, "\(list.entries)", list.error ?? ""]) }
+        return lines + [""] + lists.lines
+    }
+}

@@ -1,0 +1,100 @@
+import ApusConfiguration
+import Base
+import Control
+import Discovery
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import Routing
+
+/// Reads lists of addresses anew: a file when it has changed, a URL at its interval; one that cannot be read keeps its entries.
+final class BanLists: Sendable {
+    /// After how long a URL that has failed is asked again, unless its interval is shorter.
+    private static let retryTime = Duration.seconds(60)
+
+    private struct Reading {
+        /// Which object has the entries: a list that a reload has brought back has none.
+        var list: AddressList
+        var stamp: FileStamp?
+        var due = ContinuousClock.now
+        var isUnderWay = false
+        var error: String?
+    }
+
+    private let book: BanBook
+    private let client: ListClient
+    private let logger: Logger
+    /// By place.
+    private let readings = NIOLockedValueBox<[String: Reading]>([:])
+
+    init(_ book: BanBook, client: ListClient, logger: Logger) {
+        (self.book, self.client, self.logger) = (book, client, logger)
+    }
+
+    func report(_ sources: [BanList]) -> [BansDocument.List] {
+        var seen: Set<String> = []
+        return sources.filter { seen.insert($0.place).inserted }.map { source in
+            let error = self.readings.withLockedValue { $0[source.place]?.error }
+            return BansDocument.List(name: source.name, entries: self.book.list(source).count, error: error)
+        }
+    }
+
+    /// Reads a list if that is due.
+    func refresh(_ source: BanList) async {
+        let list = self.book.list(source)
+        let begun = self.readings.withLockedValue { readings -> Reading? in
+            var reading = readings[source.place].flatMap { $0.list === list ? $0 : nil } ?? Reading(list: list)
+            guard !reading.isUnderWay, reading.due <= .now else { return nil }
+            reading.isUnderWay = true
+            readings[source.place] = reading
+            return reading
+        }
+        guard let begun else { return }
+        var next = begun
+        switch source {
+        case .file(let path):
+            next = (try? await NIOThreadPool.singleton.runIfActive { Self.read(path, after: begun) }) ?? begun
+        case .url(let remote):
+            next.error = await self.fetch(remote, into: list)
+            next.due = .now + (next.error == nil ? remote.interval : min(remote.interval, Self.retryTime))
+        }
+        next.isUnderWay = false
+        self.readings.withLockedValue { [next] in $0[source.place] = next }
+        guard let error = next.error, error != begun.error, !Task.isCancelled else { return }
+        self.logger.error(
+            "a list of addresses cannot be read; going on with its last entries",
+            metadata: ["list": "\(source.name)", "reason": "\(error)"]
+        )
+    }
+
+    private static func read(_ path: String, after former: Reading) -> Reading {
+        var next = former
+        next.stamp = FileStamp(path: path)
+        // Whoever writes it may not have finished.
+        if next.stamp != nil, next.stamp == former.stamp || former.stamp != nil && next.stamp?.isFresh == true {
+            return former
+        }
+        do throws(AddressList.Fault) {
+            try former.list.read(file: path)
+            next.error = nil
+        } catch {
+            next.error = error.text
+        }
+        return next
+    }
+
+    /// Returns why the list has stayed as it was.
+    private func fetch(_ remote: Pool.RemoteList, into list: AddressList) async -> String? {
+        switch await self.client.fetch(remote, remote.headers.map { ($0.name, $0.value) }) {
+        case .failed(let reason): return reason
+        case .answer(200, _, let body):
+            do {
+                try await NIOThreadPool.singleton.runIfActive { try list.read(body) }
+                return nil
+            } catch {
+                return (error as? AddressList.Fault)?.text ?? "\(error)"
+            }
+        case .answer(let status, _, _): return "is answered with status \(status)"
+        }
+    }
+}

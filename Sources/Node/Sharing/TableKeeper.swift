@@ -1,0 +1,148 @@
+import ApusConfiguration
+import Base
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import Sharing
+import Statistics
+
+/// Keeps a shared table the same as the other members have it, and on this node's disk.
+final class TableKeeper: Sendable {
+    /// Between two readings of a member's changes, and between two writes of the file.
+    private static let reviewInterval = Duration.seconds(5)
+    private static let fileSizeMax = 256 << 20
+
+    private struct State {
+        var cursors: [String: SharedCursor] = [:]
+        /// The table's number of changes when the file was written.
+        var written: UInt64 = 0
+        var hasFailed = false
+    }
+
+    private let table: SharedTable
+    private let topics: (news: MemberQuestions.Topic, changes: MemberQuestions.Topic)
+    private let path: String
+    private let questions: MemberQuestions
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+    private let writers = SingleFile()
+
+    /// `name`: That of the file and of the topic, such as `bans`.
+    init(_ table: SharedTable, name: String, _ part: Node.ClusterPart) {
+        (self.table, self.questions, self.logger) = (table, part.questions, part.logger)
+        self.topics = (.init("\(name) news"), .init("\(name) changes"))
+        self.path = "\(part.configuration.node.stateDirectory)/\(name)-\(PercentText.encode(part.name)).bin"
+        self.questions.answer(self.topics.news) { (page: SharedPage) in
+            table.merge(page.records, now: WallClock.milliseconds)
+            return NoContent()
+        }
+        self.questions.answer(self.topics.changes) { (cursor: SharedCursor) in table.page(after: cursor) }
+    }
+
+    /// Reads the file, before the node takes requests.
+    func restore() async {
+        let (table, path) = (self.table, self.path)
+        let isRead = try? await NIOThreadPool.singleton.runIfActive {
+            let file = try? NamedFile(path: path, sizeMax: Self.fileSizeMax, isRegular: true)
+            guard let file, !table.read(file: file.bytes, now: WallClock.milliseconds) else { return true }
+            FileBytes.move(path, to: path + ".damaged")
+            return false
+        }
+        if isRead == false {
+            self.logger.warning("a file is damaged, and was moved aside", metadata: ["file": "\(path)"])
+        }
+        self.state.withLockedValue { $0.written = table.changes }
+    }
+
+    /// Runs until it is cancelled; `alongside`: Sends what else the members get whenever the table has news.
+    func run(alongside: @escaping @Sendable () async -> Void = {}) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.sendNews(alongside) }
+            group.addTask { await self.readChanges() }
+            var rounds = 0
+            while (try? await Task.sleep(for: Self.reviewInterval)) != nil {
+                rounds += 1
+                if rounds.isMultiple(of: 12) { self.table.sweep(now: WallClock.milliseconds) }
+                _ = await self.write()
+            }
+        }
+        // The task that has been cancelled could not wait for the disk.
+        _ = await Task { await self.write() }.value
+    }
+
+    // MARK: Members
+
+    /// Sends own changes to all members, and returns when they have answered.
+    func send(_ records: [KeyedEntry]) async {
+        guard !records.isEmpty else { return }
+        _ = await self.questions.ask(self.topics.news, SharedPage(records), for: NoContent.self)
+    }
+
+    private func sendNews(_ alongside: @escaping @Sendable () async -> Void) async {
+        await withDiscardingTaskGroup { group in
+            for await _ in self.table.news {
+                // A member that is silent must not hold up the news for the others.
+                group.addTask { await self.send(self.table.takeUntold()) }
+                group.addTask { await alongside() }
+                // Each member takes a connection, so a large cluster gathers news for longer.
+                try? await Task.sleep(for: .milliseconds(max(100, 4 * self.questions.others.count)))
+            }
+        }
+    }
+
+    /// Reads the changes of the next member by name that answers; so all that any member has goes round.
+    private func readChanges() async {
+        var isRead = false
+        while (try? await Task.sleep(for: isRead ? Self.reviewInterval : .milliseconds(500))) != nil {
+            let (others, own) = (self.questions.others, self.questions.ownName)
+            self.state.withLockedValue { state in state.cursors = state.cursors.filter { others.contains($0.key) } }
+            for member in (others.filter { $0 > own } + others.filter { $0 < own }).prefix(3) {
+                guard await self.read(from: member) else { continue }
+                isRead = true
+                break
+            }
+        }
+    }
+
+    private func read(from member: String) async -> Bool {
+        while !Task.isCancelled {
+            let cursor = self.state.withLockedValue { $0.cursors[member] } ?? SharedCursor()
+            let answers = await self.questions.ask(self.topics.changes, cursor, of: [member], for: SharedPage.self)
+            guard let page = answers[member] else { return false }
+            self.table.merge(page.records, now: WallClock.milliseconds)
+            self.state.withLockedValue { $0.cursors[member] = page.cursor }
+            if !page.hasMore { return true }
+        }
+        return false
+    }
+
+    // MARK: The disk
+
+    /// Writes the file if the table has changed; returns why that has failed.
+    func write() async -> String? { await self.writers.run { await self.writeAlone() } ?? nil }
+
+    private func writeAlone() async -> String? {
+        let (table, path, changes) = (self.table, self.path, self.table.changes)
+        guard self.state.withLockedValue({ $0.written }) != changes else { return nil }
+        var reason: String?
+        do {
+            try await NIOThreadPool.singleton.runIfActive {
+                try FileBytes.replace(path, with: table.fileBytes, isPrivate: true)
+            }
+        } catch {
+            reason = "\(path): \((error as? FileBytes.Failure)?.text ?? "\(error)")"
+        }
+        let isNews = self.state.withLockedValue { [reason] state in
+            defer { state.hasFailed = reason != nil }
+            if reason == nil { state.written = changes }
+            return !state.hasFailed
+        }
+        if let reason, isNews {
+            self.logger.warning(
+                "a file cannot be written; only other members keep its entries",
+                metadata: ["reason": "\(reason)"]
+            )
+        }
+        return reason
+    }
+}

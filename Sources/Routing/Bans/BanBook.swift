@@ -1,0 +1,149 @@
+package import ApusConfiguration
+package import Base
+import HTTPWire
+package import Sharing
+import Statistics
+import Synchronization
+
+/// The bans of a node and what counts towards new ones, for all event loops and across reloads.
+///
+/// Times are milliseconds since 1970. The number of an entry is a limit in requests a minute, and 0 for a ban.
+package final class BanBook: Sendable {
+    /// For how long a ban that has ended makes the next one longer.
+    private static let memory: UInt64 = 86_400_000
+
+    /// The bans of single clients and of keys.
+    package let clients = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
+    /// Operators' bans of other networks, which are looked up for each length that one of them has.
+    package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
+    private let lengths = Mutex<(changes: UInt64, all: [Int])>((0, []))
+    private let offenses = Mutex(OffenseCounts())
+    private let lists = Mutex<[String: AddressList]>([:])
+    private let made = Mutex<(count: Int, untold: [KeyedEntry])>((0, []))
+    private let node: String
+
+    package init(node: String) { self.node = node }
+
+    /// Whether there ever was a ban.
+    var isUsed: Bool { self.clients.changes != 0 || self.networks.changes != 0 }
+
+    package func table(of subject: BanSubject) -> SharedTable {
+        subject.key.kind >= BanSubject.clientKind ? self.clients : self.networks
+    }
+
+    /// The entry that holds for somebody now.
+    package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedEntry? {
+        self.table(of: subject)[subject.key].flatMap { $0.end > now() ? $0 : nil }
+    }
+
+    /// The entry that holds for an address now: a ban before a limit, and the client's own before that of a network.
+    package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> KeyedEntry? {
+        let client = BanSubject(client: address)
+        var found = self.entry(of: client, now: now()).map { KeyedEntry(client.key, $0) }
+        guard self.networks.changes != 0 else { return found }
+        for length in self.networkLengths where found?.entry.number != 0 && (length > 96 || !address.isIPv4) {
+            let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
+            guard let entry = self.entry(of: network, now: now()), found == nil || entry.number == 0 else { continue }
+            found = KeyedEntry(network.key, entry)
+        }
+        return found
+    }
+
+    private var networkLengths: [Int] {
+        let changes = self.networks.changes
+        return self.lengths.withLock { lengths in
+            guard lengths.changes != changes else { return lengths.all }
+            var all: Set<Int> = []
+            self.networks.withParts { all.formUnion($0.lazy.map { Int($0.key.kind) }) }
+            lengths = (changes, all.sorted(by: >))
+            return lengths.all
+        }
+    }
+
+    /// The list at a place, which is empty until somebody has read it.
+    package func list(_ source: BanList) -> AddressList {
+        self.lists.withLock { lists in
+            let list = lists[source.place] ?? AddressList()
+            lists[source.place] = list
+            return list
+        }
+    }
+
+    // MARK: Operators
+
+    /// Bans somebody until a time, or limits their requests a minute; a time that has come takes a ban back.
+    package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
+        -> KeyedEntry?
+    {
+        let entry = self.table(of: subject).change(subject.key) { present in
+            // A member that was away must not bring the former entry back.
+            var entry = SharedEntry(time: now, end: end, expiry: max(end, present?.expiry ?? 0))
+            (entry.number, entry.isPrecious) = (UInt32(clamping: limit), true)
+            entry.content = Packer.bytes(BanFacts(level: 0, reason: reason, origin: self.node))
+            return entry
+        }
+        return entry.map { KeyedEntry(subject.key, $0) }
+    }
+
+    // MARK: Rules
+
+    /// Counts an offense at this node.
+    func count(_ subject: BanSubject, by rule: CountingRule, now: UInt64) {
+        var one = Offenses()
+        (one.rule, one.subject, one.count, one.window) = (rule.id, subject.key, 1, rule.window)
+        self.add(one, by: rule, now: now)
+        self.clients.announce()
+    }
+
+    /// Counts offenses at another node.
+    package func receive(_ offenses: [Offenses], now: UInt64) {
+        for some in offenses { self.add(some, by: nil, now: now) }
+    }
+
+    private func add(_ offenses: Offenses, by own: CountingRule?, now: UInt64) {
+        let former = self.clients[offenses.subject]
+        // A limit is no ban: who exceeds it all the time may get one.
+        let since = former?.number == 0 ? former?.end ?? 0 : 0
+        guard since <= now, let rule = self.offenses.withLock({ $0.add(offenses, by: own, since: since, now: now) })
+        else {
+            return
+        }
+        let entry = self.clients.change(offenses.subject) { present in
+            if let present, present.end > now, present.number == 0 { return nil }
+            let level = min(32, present.map { $0.expiry > now ? BanFacts($0).level : 0 } ?? 0) + 1
+            let end = now + rule.duration(level: level)
+            var entry = SharedEntry(time: now, end: end, expiry: end + Self.memory)
+            entry.content = Packer.bytes(BanFacts(level: level, reason: rule.reason, origin: self.node))
+            return entry
+        }
+        guard let entry else { return }
+        self.made.withLock { made in
+            made.count += 1
+            if made.untold.count < 10 { made.untold.append(KeyedEntry(offenses.subject, entry)) }
+        }
+    }
+
+    /// The offenses at this node that the members do not know yet.
+    package func takeUntoldOffenses() -> [Offenses] { self.offenses.withLock { $0.takeUntold() } }
+
+    /// The first ten bans that rules have made here since the last call, for the log.
+    package func takeNewBans() -> [KeyedEntry] {
+        self.made.withLock { made in
+            defer { made.untold = [] }
+            return made.untold
+        }
+    }
+
+    /// How many bans rules have made at this node.
+    package var madeCount: Int { self.made.withLock { $0.count } }
+
+    /// Forgets offenses that count no more, and lists that are not among these.
+    package func sweep(keeping sources: [BanList], now: UInt64) {
+        self.offenses.withLock { $0.sweep(now: now) }
+        self.lists.withLock { lists in
+            for (place, list) in lists where list.count > 0 && !sources.contains(where: { $0.place == place }) {
+                lists[place] = nil
+            }
+        }
+    }
+}

@@ -1,0 +1,125 @@
+import ApusConfiguration
+import Balancing
+package import Base
+import HTTPWire
+
+/// A rule of `ban` as requests meet it.
+package final class CountingRule: Sendable {
+    /// The same on all nodes with the same configuration.
+    let id: UInt64
+    let count: Int
+    /// Milliseconds.
+    let window: UInt64
+    /// What its bans say of themselves.
+    let reason: String
+    let key: LimitKey
+    private let rule: BanRule
+    /// Nil where clients go by their addresses.
+    private let source: HashSource?
+    private let keySeed: UInt64
+    private let paths: [[UInt8]]
+    private let exempt: AddressSet
+    fileprivate let book: BanBook
+    private static let site = RequestField("sec-fetch-site")
+
+    /// `owner`: Names the listener or the route, and the rule's place there.
+    init(_ rule: BanRule, owner: String, exempt: AddressSet, book: BanBook) {
+        (self.rule, self.exempt, self.book) = (rule, exempt, book)
+        (self.id, self.count, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
+        (self.key, self.source) = (LimitKey(rule.key), rule.key.map { HashSource($0) })
+        self.keySeed = XXH64.hash(rule.key.map(Self.text) ?? "")
+        self.paths = rule.paths.map { path in
+            Array(path.utf8).withUnsafeBytes { RequestPath.withCompared($0) { Array($0) } }
+        }
+        let statuses = rule.statuses.map { $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound / 100)xx" }
+        let counted =
+            rule.offenses.map(\.rawValue).sorted() + statuses.prefix(8) + (rule.paths.isEmpty ? [] : ["paths"])
+        let listener = owner.prefix { $0 != " " }
+        self.reason = "\(counted.joined(separator: ", ")): \(rule.count) within \(rule.window.text) at \(listener)"
+    }
+
+    private static func text(of key: Pool.HashKey) -> String {
+        switch key {
+        case .header(let name): "header \(name)"
+        case .cookie(let name): "cookie \(name)"
+        case .template(let text): text
+        case .clientIP, .path: ""
+        }
+    }
+
+    /// Milliseconds of a client's first ban, its second, and so on.
+    func duration(level: Int) -> UInt64 {
+        let (first, longest) = (self.rule.duration.nanoseconds / 1_000_000, self.rule.longest.nanoseconds / 1_000_000)
+        return min(first << min(level - 1, 26), longest)
+    }
+
+    /// Who a request would count against; nil where nothing that becomes of it can count, and no ban of a key can hold.
+    package func suspect(in request: RequestView) -> Suspect? {
+        guard !self.exempt.contains(request.client.address) else { return nil }
+        let isTrapped = self.isTrap(request)
+        if let value = self.source?.ownKey(request) {
+            return Suspect(rule: self, subject: .key(Mixing.combine(self.keySeed, value)), isTrapped: isTrapped)
+        }
+        guard isTrapped || !self.rule.offenses.isEmpty || !self.rule.statuses.isEmpty else { return nil }
+        return request.client.address.map { Suspect(rule: self, subject: BanSubject(client: $0), isTrapped: isTrapped) }
+    }
+
+    /// The same for a request of which only the client's address is known.
+    package func suspect(at address: IPAddress?) -> Suspect? {
+        guard let address, !self.exempt.contains(address) else { return nil }
+        return Suspect(rule: self, subject: BanSubject(client: address), isTrapped: false)
+    }
+
+    private func isTrap(_ request: RequestView) -> Bool {
+        guard !self.paths.isEmpty else { return false }
+        let isAsked = RequestPath.withCompared(request.path) { path in
+            self.paths.contains { trap in
+                path.starts(with: trap)
+                    && (path.count == trap.count || trap.last == UInt8(ascii: "/")
+                        || path[trap.count] == UInt8(ascii: "/"))
+            }
+        }
+        // Any page on the web can make its visitors' browsers ask for a trap.
+        return isAsked && !Self.site.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
+    }
+
+    fileprivate func counts(_ outcome: Suspect.Outcome) -> Bool {
+        let offenses = self.rule.offenses
+        if outcome.hasFailedToSignIn, offenses.contains(.failedSignIns) { return true }
+        if outcome.isOwn, [400, 403, 413, 414, 429, 431].contains(outcome.status), offenses.contains(.refusals) {
+            return true
+        }
+        return offenses.contains(.requests) || self.rule.statuses.contains { $0.contains(outcome.status) }
+    }
+}
+
+/// The client of a request under way, which may turn out to count against it.
+package struct Suspect: Sendable {
+    /// What became of the request.
+    package struct Outcome {
+        var status: Int
+        /// Whether no backend was asked.
+        var isOwn: Bool
+        var hasFailedToSignIn: Bool
+
+        package init(status: Int, isOwn: Bool, hasFailedToSignIn: Bool) {
+            (self.status, self.isOwn, self.hasFailedToSignIn) = (status, isOwn, hasFailedToSignIn)
+        }
+    }
+
+    let rule: CountingRule
+    let subject: BanSubject
+    let isTrapped: Bool
+
+    /// Whether its key is banned; addresses are looked at before any rule.
+    package var isBanned: Bool {
+        guard case .key = self.subject else { return false }
+        return self.rule.book.entry(of: self.subject, now: WallClock.milliseconds) != nil
+    }
+
+    /// Counts the request, if the rule says so; `now`: Milliseconds since 1970.
+    package func judge(_ outcome: Outcome, now: @autoclosure () -> UInt64) {
+        guard self.isTrapped || self.rule.counts(outcome) else { return }
+        self.rule.book.count(self.subject, by: self.rule, now: now())
+    }
+}

@@ -1,0 +1,90 @@
+import Sharing
+package import Statistics
+
+/// What has counted against one client by one rule at one node, as members tell one another.
+package struct Offenses: Packable, Sendable, Equatable {
+    var rule: UInt64 = 0
+    var subject = SharedKey(high: 0, low: 0, kind: 0)
+    var count = 0
+    /// Milliseconds for which they count.
+    var window: UInt64 = 0
+
+    package init() {}
+
+    package mutating func pack(_ packer: inout Packer) {
+        packer.number(&rule)
+        subject.pack(&packer)
+        packer.number(&count)
+        packer.number(&window)
+    }
+}
+
+/// The offenses of all clients at all nodes that still count; times are milliseconds of this node's clock.
+struct OffenseCounts {
+    struct Key: Hashable {
+        var rule: UInt64
+        var subject: SharedKey
+    }
+
+    private struct Record {
+        /// The oldest first.
+        var marks: [(time: UInt64, count: Int)] = []
+        var window: UInt64 = 0
+        /// Set once the client has offended at this node: only such nodes ban it, so that not all send the same ban.
+        var rule: CountingRule?
+
+        var sum: Int { self.marks.reduce(0) { $0 + $1.count } }
+    }
+
+    /// Clients that are remembered, and that are told in one message.
+    static let limits = (clients: 65_536, untold: 4_096)
+    /// Offenses within this part of a window share one time.
+    private static let grain: UInt64 = 32
+
+    private var records: [Key: Record] = [:]
+    private var untold: [Key: Offenses] = [:]
+
+    var count: Int { self.records.count }
+
+    /// Adds offenses, and returns the rule if that bans the client now.
+    ///
+    /// `rule`: Nil for those of another node. `since`: The end of the client's last ban, before which nothing counts.
+    mutating func add(_ offenses: Offenses, by rule: CountingRule?, since: UInt64, now: UInt64) -> CountingRule? {
+        let key = Key(rule: offenses.rule, subject: offenses.subject)
+        if self.records.count >= Self.limits.clients { self.makeRoom(now: now) }
+        var record = self.records.removeValue(forKey: key) ?? Record()
+        (record.window, record.rule) = (offenses.window, rule ?? record.rule)
+        record.marks.removeAll { $0.time < since || $0.time &+ offenses.window <= now }
+        let count = min(offenses.count, 1 << 20)
+        if let last = record.marks.last, now &- last.time <= offenses.window / Self.grain {
+            record.marks[record.marks.count - 1].count += count
+        } else {
+            record.marks.append((now, count))
+        }
+        if let rule = record.rule, record.sum >= rule.count { return rule }
+        self.records[key] = record
+        if rule != nil, self.untold.count < Self.limits.untold || self.untold[key] != nil {
+            var told = offenses
+            told.count += self.untold[key]?.count ?? 0
+            self.untold[key] = told
+        }
+        return nil
+    }
+
+    mutating func takeUntold() -> [Offenses] {
+        defer { self.untold = [:] }
+        return Array(self.untold.values)
+    }
+
+    /// Forgets the clients of which nothing counts any more.
+    mutating func sweep(now: UInt64) {
+        self.records = self.records.filter { ($0.value.marks.last?.time ?? 0) &+ $0.value.window > now }
+    }
+
+    /// Keeps the half that has offended most.
+    private mutating func makeRoom(now: UInt64) {
+        self.sweep(now: now)
+        let sums = self.records.map { (key: $0.key, sum: $0.value.sum) }.sorted { $0.sum > $1.sum }
+        for (key, _) in sums.dropFirst(Self.limits.clients / 2) { self.records[key] = nil }
+    }
+}

@@ -1,0 +1,203 @@
+import Base
+import Statistics
+import Synchronization
+
+/// Entries that any member of a cluster may change and all come to have, in bounded memory; for all threads.
+///
+/// A member sends its own changes to all others. What that misses is found by reading another member's changes in their order,
+/// with a ``SharedCursor``. An entry is taken back by a later one that has ended, which has to be kept as long as the first.
+package final class SharedTable: Sendable {
+    private struct Slot {
+        var entry: SharedEntry
+        var change: UInt64
+    }
+
+    private struct Contents {
+        var slots: [SharedKey: Slot] = [:]
+        var bytes = 0
+        /// The content that was stored last: thousands of entries have the same, and share its memory.
+        var last: [UInt8] = []
+    }
+
+    /// A part of the entries with a lock of its own, so that no event loop waits long.
+    private final class Shard: Sendable {
+        let contents = Mutex(Contents())
+    }
+
+    private static let shardCount = 32
+    /// Bytes of a page, about; members answer on the event loop of gossip.
+    private static let pageSize = 512 << 10
+    private static let recordSize = 48
+
+    private let shards: [Shard] = (0..<SharedTable.shardCount).map { _ in Shard() }
+    private let limits: (entries: Int, bytes: Int)
+    private let life: UInt64
+    private let changeCount = Atomic<UInt64>(0)
+    private let untold = Mutex<[KeyedEntry]>([])
+    /// Gets an element when there are own changes to send.
+    package let news: AsyncStream<Void>
+    private let announcer: AsyncStream<Void>.Continuation
+
+    /// An empty table for so many entries with so many bytes of content; `seed`: A random number that is not 0.
+    package init(entries: Int, bytes: Int, seed: UInt64) {
+        limits = (max(1, entries / Self.shardCount), bytes / Self.shardCount)
+        life = seed
+        (news, announcer) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+    }
+
+    /// How often an entry was stored; 0 for a table that never had one.
+    package var changes: UInt64 { changeCount.load(ordering: .relaxed) }
+
+    /// The entry of a key, also one that has ended.
+    package subscript(key: SharedKey) -> SharedEntry? {
+        changes == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
+    }
+
+    private func shard(of key: SharedKey) -> Shard {
+        shards[Int(Mixing.combine(key.high ^ life, key.low) % UInt64(Self.shardCount))]
+    }
+
+    // MARK: Changes
+
+    /// Makes an entry of the present one, unless the closure returns nil; it replaces that whatever the clocks say.
+    @discardableResult
+    package func change(_ key: SharedKey, _ make: (SharedEntry?) -> SharedEntry?) -> SharedEntry? {
+        let made = shard(of: key).contents.withLock { contents -> SharedEntry? in
+            let present = contents.slots[key]?.entry
+            guard var entry = make(present) else { return nil }
+            entry.time = max(entry.time, (present?.time ?? 0) &+ 1)
+            store(entry, at: key, in: &contents)
+            return entry
+        }
+        guard let made else { return nil }
+        // What is left out here reaches the members by their cursors.
+        untold.withLock { if $0.count < 8_192 { $0.append(KeyedEntry(key, made)) } }
+        announce()
+        return made
+    }
+
+    /// Wakes whoever waits for ``news``.
+    package func announce() { announcer.yield() }
+
+    /// Takes in what another member or a file has.
+    package func merge(_ records: [KeyedEntry], now: UInt64) {
+        for record in records where record.entry.expiry > now {
+            shard(of: record.key).contents.withLock { contents in
+                if let present = contents.slots[record.key], !record.entry.replaces(present.entry) { return }
+                store(record.entry, at: record.key, in: &contents)
+            }
+        }
+    }
+
+    private func store(_ entry: SharedEntry, at key: SharedKey, in contents: inout Contents) {
+        var entry = entry
+        if entry.content == contents.last { entry.content = contents.last } else { contents.last = entry.content }
+        if contents.slots.count >= limits.entries || contents.bytes + entry.content.count > limits.bytes {
+            Self.makeRoom(in: &contents)
+        }
+        let slot = Slot(entry: entry, change: changeCount.add(1, ordering: .relaxed).newValue)
+        contents.bytes +=
+            entry.content.count - (contents.slots.updateValue(slot, forKey: key)?.entry.content.count ?? 0)
+    }
+
+    /// Drops the eighth of the entries that ends first.
+    private static func makeRoom(in contents: inout Contents) {
+        let all = contents.slots.map {
+            (key: $0.key, rank: $0.value.entry.end >> 1 | ($0.value.entry.isPrecious ? 1 << 63 : 0))
+        }
+        for (key, _) in all.sorted(by: { $0.rank < $1.rank }).prefix(all.count / 8 + 1) {
+            contents.bytes -= contents.slots.removeValue(forKey: key)?.entry.content.count ?? 0
+        }
+    }
+
+    /// Forgets the entries that have expired.
+    package func sweep(now: UInt64) {
+        for shard in shards {
+            shard.contents.withLock { contents in
+                for key in contents.slots.compactMap({ $0.value.entry.expiry <= now ? $0.key : nil }) {
+                    contents.bytes -= contents.slots.removeValue(forKey: key)?.entry.content.count ?? 0
+                }
+                if contents.slots.isEmpty { contents = Contents() }
+            }
+        }
+    }
+
+    // MARK: Reading all
+
+    /// Own changes that were not returned before, up to a page of them.
+    package func takeUntold() -> [KeyedEntry] {
+        untold.withLock { untold in
+            let taken = Array(untold.prefix(Self.count(fitting: untold.lazy.map(\.entry.content.count))))
+            untold.removeFirst(taken.count)
+            if !untold.isEmpty { announce() }
+            return taken
+        }
+    }
+
+    /// How many records fit a page, by the sizes of their contents; one at least.
+    private static func count(fitting sizes: some Sequence<Int>) -> Int {
+        var (count, size) = (0, 0)
+        for next in sizes {
+            if size >= pageSize { break }
+            (count, size) = (count + 1, size + recordSize + next)
+        }
+        return count
+    }
+
+    /// The entries that were stored after a cursor, in their order.
+    package func page(after cursor: SharedCursor) -> SharedPage {
+        let (first, last) = (cursor.life == life ? cursor.change : 0, changes)
+        var found: [(key: SharedKey, change: UInt64, size: Int)] = []
+        for shard in shards where first < last {
+            shard.contents.withLock { contents in
+                for (key, slot) in contents.slots where slot.change > first && slot.change <= last {
+                    found.append((key, slot.change, slot.entry.content.count))
+                }
+            }
+        }
+        found.sort { $0.change < $1.change }
+        let taken = found.prefix(Self.count(fitting: found.lazy.map(\.size)))
+        var page = SharedPage(taken.compactMap { one in self[one.key].map { KeyedEntry(one.key, $0) } })
+        page.hasMore = taken.count < found.count
+        page.cursor.life = life
+        page.cursor.change = page.hasMore ? taken.last?.change ?? first : last
+        return page
+    }
+
+    /// Calls a closure with all records, a part at a time; no lock is held meanwhile.
+    package func withParts(_ body: ([KeyedEntry]) -> Void) {
+        for shard in shards where changes > 0 {
+            body(shard.contents.withLock { $0.slots.map { KeyedEntry($0.key, $0.value.entry) } })
+        }
+    }
+}
+
+/// The table as a file: a first line, then pages, each behind its length in four bytes.
+extension SharedTable {
+    private static let firstLine = Array("apus entries 1\n".utf8)
+
+    package var fileBytes: [UInt8] {
+        var bytes = Self.firstLine
+        withParts { records in
+            let page = Packer.bytes(SharedPage(records))
+            bytes += withUnsafeBytes(of: UInt32(page.count).bigEndian) { Array($0) }
+            bytes += page
+        }
+        return bytes
+    }
+
+    /// Takes in the entries of a file; false for one of another format or with damage, of which the whole pages count.
+    package func read(file bytes: [UInt8], now: UInt64) -> Bool {
+        guard bytes.starts(with: Self.firstLine) else { return false }
+        var rest = bytes.dropFirst(Self.firstLine.count)
+        while !rest.isEmpty {
+            let length = rest.prefix(4).reduce(0) { $0 << 8 | Int($1) }
+            guard length <= rest.count - 4,
+                let page = Packer.value(SharedPage.self, in: Array(rest.dropFirst(4).prefix(length)))
+            else { return false }
+            merge(page.records, now: now)
+            rest = rest.dropFirst(4 + length)
+        }
+        return true
+    }
+}

@@ -1,0 +1,116 @@
+import Base
+import HTTPWire
+import Sharing
+import Testing
+
+@testable import ApusConfiguration
+@testable import Routing
+
+@Suite struct BanBookTests {
+    /// A node with a rule that bans for a minute after three refusals within ten seconds.
+    private struct Member {
+        let book = BanBook(node: "a")
+        let rule: CountingRule
+
+        init() {
+            var rule = BanRule()
+            (rule.offenses, rule.count, rule.window) = ([.refusals], 3, .seconds(10))
+            (rule.duration, rule.longest) = (.seconds(60), .seconds(200))
+            self.rule = CountingRule(
+                rule,
+                owner: "web 0",
+                exempt: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
+                book: book
+            )
+        }
+
+        func refuse(_ client: String, status: Int = 429, isOwn: Bool = true, at seconds: UInt64...) {
+            for second in seconds {
+                let outcome = Suspect.Outcome(status: status, isOwn: isOwn, hasFailedToSignIn: false)
+                rule.suspect(at: IPAddress(client))?.judge(outcome, now: second * 1_000)
+            }
+        }
+
+        /// The second at which the ban ends that holds at a second.
+        func end(of client: String, at second: UInt64) -> UInt64? {
+            IPAddress(client).flatMap { book.record(for: $0, now: second * 1_000) }.map { $0.entry.end / 1_000 }
+        }
+    }
+
+    @Test("only what the rule names counts, within its time, and not for who is excepted")
+    func window() {
+        let node = Member()
+        node.refuse("192.0.2.1", at: 100, 106, 111)
+        node.refuse("192.0.2.2", at: 100, 106, 109)
+        node.refuse("192.0.2.3", isOwn: false, at: 100, 101, 102)
+        node.refuse("192.0.2.4", status: 404, at: 100, 101, 102)
+        node.refuse("0.0.0.9", at: 100, 101, 102)
+        let ends = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4", "0.0.0.9"].map { node.end(of: $0, at: 112) }
+        #expect(ends == [nil, 169, nil, nil, nil])
+    }
+
+    @Test("each ban is twice as long up to the longest, and after a day or an unban the first again")
+    func longerEachTime() throws {
+        let node = Member()
+        var lengths: [UInt64] = []
+        for start: UInt64 in [1_000, 2_000, 3_000, 4_000, 100_000, 101_000, 102_000] {
+            if start == 102_000 {
+                _ = node.book.set(
+                    try #require(BanSubject("192.0.2.1")),
+                    until: 101_010_000,
+                    reason: "",
+                    now: 101_010_000
+                )
+            }
+            node.refuse("192.0.2.1", at: start, start, start)
+            lengths.append((node.end(of: "192.0.2.1", at: start) ?? start) - start)
+        }
+        #expect(lengths == [60, 120, 200, 200, 60, 120, 60])
+    }
+
+    @Test("offenses at several nodes add up, also where the last comes by a member's news")
+    func overAllNodes() {
+        let nodes = (0..<4).map { _ in Member() }
+        for node in nodes.prefix(3) { node.refuse("2001:db8::\(Int.random(in: 1...999))", at: 100) }
+        let news = nodes.map { $0.book.takeUntoldOffenses() }
+        for (index, node) in nodes.enumerated() {
+            for other in news.indices where other != index { node.book.receive(news[other], now: 100_100) }
+        }
+        #expect(nodes.map { $0.end(of: "2001:db8::ffff", at: 101) } == [160, 160, 160, nil])
+        #expect(nodes[0].end(of: "2001:db8:0:1::1", at: 101) == nil)
+    }
+
+    @Test("a ban of a network goes before the limit of an address in it")
+    func networks() throws {
+        let book = BanBook(node: "a")
+        for (text, limit) in [
+            ("192.0.2.0/24", 0), ("192.0.2.7", 5), ("198.51.100.0/25", 9), ("2001:db8::/32", 0), ("2001:db9::1/128", 0),
+        ] {
+            let subject = try #require(BanSubject(text))
+            #expect(BanSubject(subject.key).text == text)
+            _ = book.set(subject, until: 9, limit: limit, reason: "", now: 1)
+        }
+        let asked = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
+        #expect(
+            asked.map { IPAddress($0).flatMap { book.record(for: $0, now: 2) }?.entry.number } == [
+                0, 9, nil, 0, 0, nil,
+            ]
+        )
+    }
+
+    @Test("a flood of clients takes bounded memory, and does not hide one who offends often")
+    func flood() {
+        var (counts, one) = (OffenseCounts(), Offenses())
+        let rule = Member().rule
+        (one.count, one.window) = (2, 10_000)
+        _ = counts.add(one, by: rule, since: 0, now: 1)
+        one.count = 1
+        for client in 1...UInt64(70_000) {
+            var other = one
+            other.subject.low = client
+            _ = counts.add(other, by: rule, since: 0, now: 2)
+        }
+        #expect(counts.count <= OffenseCounts.limits.clients)
+        #expect(counts.add(one, by: rule, since: 0, now: 3) != nil)
+    }
+}
