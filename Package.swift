@@ -4,7 +4,7 @@ import PackageDescription
 /// The page that a node shows in a browser, which becomes a part of the program.
 let pageFiles = [
     "page.html", "page.css", "page.svg", "page.js", "parts.js", "charts.js", "pools.js", "side.js", "dialog.js",
-    "notices.js",
+    "notices.js", "clients.js",
 ]
 
 /// The C libraries that Apus uses: the module, the library's name for pkg-config, and Debian's package with its headers.

@@ -53,6 +53,7 @@ package struct ControlSources: Sendable {
 
     /// Nil at a node that has no such routes.
     package var bans: (any BanDesk)?
+    package var requests: (any RequestDesk)?
 
     /// Gathers the functions; commands that none is given for are refused.
     package init(

@@ -18,6 +18,7 @@ package struct EmbeddedFile: Sendable {
             EmbeddedFile(name: "notices.js", bytes: PackageResources.notices_js),
             EmbeddedFile(name: "side.js", bytes: PackageResources.side_js),
             EmbeddedFile(name: "dialog.js", bytes: PackageResources.dialog_js),
+            EmbeddedFile(name: "clients.js", bytes: PackageResources.clients_js),
         ]
     }
 }

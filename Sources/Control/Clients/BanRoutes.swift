@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Glibc
 import NIOHTTP1
 
 /// `GET`, `POST` and `DELETE` of `/v1/bans`.
@@ -55,8 +56,17 @@ enum BanRoutes {
         return order
     }
 
+    /// The body of a ban that the page sends, with the address that its operator comes from.
+    static func naming(_ address: String?, in body: [UInt8]) -> String {
+        guard var ban = try? JSONDocument.decode(Body.self, from: body), ban.expires != nil else {
+            return String(decoding: body, as: UTF8.self)
+        }
+        ban.from = address
+        return String(decoding: (try? JSONDocument.encode(ban)) ?? body, as: UTF8.self)
+    }
+
     /// The body that ``order(_:)`` reads.
-    fileprivate struct Body: Encodable {
+    fileprivate struct Body: Codable {
         var client: String
         var expires: String?
         var limit: Int?
@@ -66,6 +76,11 @@ enum BanRoutes {
 }
 
 extension AdminClient {
+    /// The address from which the user of this process has logged in by SSH.
+    static var operatorAddress: String? {
+        getenv("SSH_CLIENT").map { String(String(cString: $0).prefix { $0 != " " }) }
+    }
+
     /// The path that asks for the newest bans, or for those of a client.
     package static func bansPath(client: String?, most: Int) -> String {
         "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(PathName.encoded($0))" } ?? "")
@@ -81,7 +96,7 @@ extension AdminClient {
             expires: duration.text,
             limit: order.limit,
             reason: order.reason,
-            from: order.own.first
+            from: Self.operatorAddress
         )
         return try send("POST", BanRoutes.path, body)
     }

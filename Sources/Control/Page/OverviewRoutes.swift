@@ -50,6 +50,7 @@ enum OverviewRoutes {
             throw Refusal(.notFound, "no member is named \"\(question.member?.prefix(64) ?? "")\"")
         }
         overview.commandsRefused = request.commandsRefused
+        if request.showsPeople, sources.requests != nil { overview.showsPeople = true }
         return try .json(overview)
     }
 

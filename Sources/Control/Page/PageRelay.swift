@@ -65,6 +65,10 @@ extension PageRelay.Asking {
 
         """
 
+    private static let reports: [String] = [
+        "/v1/cluster", "/v1/cluster/history", BanRoutes.path, RequestRoutes.paths.requests, RequestRoutes.paths.top,
+    ]
+
     fileprivate func respond(to request: ControlRequest) async -> ControlResponse {
         let (decision, cookie) = visitor.withLock { ($0.decide(request), $0.cookie) }
         switch decision {
@@ -89,7 +93,7 @@ extension PageRelay.Asking {
                 // The page then connects again, and gets the error as an answer.
                 return next.status == .ok ? next.body : nil
             }
-        case .GET where path == "/v1/cluster" || path == "/v1/cluster/history":
+        case .GET where Self.reports.contains(path):
             return await ask(.GET, path + query)
         case .GET:
             guard var file = PageFile.all.first(where: { $0.path == path }) else { break }
@@ -99,6 +103,8 @@ extension PageRelay.Asking {
             return .page(file)
         case .PUT where BackendPath.matches(path):
             return await ask(.PUT, path, String(decoding: request.body, as: UTF8.self))
+        case .POST where path == BanRoutes.path, .DELETE where path == BanRoutes.path:
+            return await ask(request.method, path, BanRoutes.naming(AdminClient.operatorAddress, in: request.body))
         default: break
         }
         return .error(.notFound, "the page has no use for \(request.method) \(path)")

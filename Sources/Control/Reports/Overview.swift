@@ -48,6 +48,8 @@ package struct Overview: Sendable, JSONRecord, TrafficDocument {
     package var report = NodeReport()
     /// Why the client may send no commands; nil when it may.
     var commandsRefused: String?
+    /// Set where the client may ask for requests, top lists and bans.
+    package internal(set) var showsPeople: Bool?
 
     package init() {}
 
@@ -60,6 +62,7 @@ package struct Overview: Sendable, JSONRecord, TrafficDocument {
         try json.value("silent", &silent)
         try json.value("older", &older)
         try json.optional("commands_refused", &commandsRefused)
+        try json.optional("shows_clients", &showsPeople)
         try json.value("traffic", &report.traffic)
         try json.value("pools", &report.pools)
         try json.value("listeners", &report.listeners)

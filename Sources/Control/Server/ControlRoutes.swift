@@ -26,6 +26,7 @@ enum ControlRoutes {
         ]
         return probes(sources) + reports + OverviewRoutes.all(sources) + CommandRoutes.all(sources)
             + DecisionRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
+            + (sources.requests.map(RequestRoutes.all) ?? [])
     }
 
     static func metrics(_ sources: ControlSources) -> RouteTable.Entry {

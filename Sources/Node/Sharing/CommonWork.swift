@@ -6,10 +6,12 @@ import ServiceLifecycle
 struct CommonWork: Sendable {
     private let questions: MemberQuestions
     private let bans: BanService
+    private let requests: RequestService
 
     init(_ part: Node.ClusterPart, proxy: ProxyServer, reload: Reload, lists: ListClient) {
         self.questions = part.questions
         self.bans = BanService(proxy.bans, part, client: lists) { reload.whole }
+        self.requests = RequestService(of: proxy, questions: part.questions)
     }
 
     /// Reads what was kept on disk, before the node takes requests.
@@ -17,7 +19,7 @@ struct CommonWork: Sendable {
         await self.bans.restore()
     }
 
-    var services: [any Service] { [self.bans] }
+    var services: [any Service] { [self.bans, self.requests] }
 
     func end() { self.questions.end() }
 
@@ -25,6 +27,7 @@ struct CommonWork: Sendable {
     func extend(_ sources: ControlSources) -> ControlSources {
         var extended = sources
         extended.bans = self.bans
+        extended.requests = self.requests
         extended.metrics = { await sources.metrics() + Metrics.families(of: self.bans) }
         return extended
     }

@@ -1,6 +1,7 @@
 // Shows the document about the cluster that a node sends each second.
 
 import { History, tile } from "./charts.js";
+import { clientSection } from "./clients.js";
 import { BackendDialog, MEASURES } from "./dialog.js";
 import { named, notices, showNotices, sizes } from "./notices.js";
 import { count, keep, make, say, setText, span } from "./parts.js";
@@ -56,6 +57,7 @@ const actions = {
 
 const tiles = Object.entries(MEASURES).map(([label, measure]) => tile(label, measure));
 const [pools, nodes, listeners, certificates] = [poolTable(actions), nodeTable(), listenerTable(), certificateTable()];
+const clients = clientSection(byId("clients"), byId("ban-dialog"));
 byId("totals").append(...tiles);
 byId("pool-list").append(pools);
 byId("nodes").append(nodes);
@@ -110,6 +112,7 @@ function show(now) {
   listeners.update(now);
   certificates.update(now);
   showMessages(byId("messages"), now);
+  clients.update(now);
   dialog.update();
   if (isFirst) showNamed();
 }

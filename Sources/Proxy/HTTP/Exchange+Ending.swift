@@ -12,6 +12,7 @@ extension Exchange {
         self.machine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
         self.count(now: now)
         self.pool = nil
+        self.line.clear()
         self.connection.forgetClient()
         self.suspectByAddress()
         if let log = self.worker.accessLog { self.logLine = Accounting.beginLine(of: self, in: log) }

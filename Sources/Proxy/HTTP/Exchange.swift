@@ -60,6 +60,7 @@ final class Exchange {
     /// The coding that the client wants, where answers may be compressed.
     var coding: ContentCoding?
     var record = ExchangeRecord()
+    var line = RequestLine()
     var logLine: ByteBuffer?
     /// Nil where the request is not traced.
     var span: SpanRecord?
@@ -91,6 +92,7 @@ final class Exchange {
             isHTTP10: self.isHTTP10
         )
         self.count(now: now)
+        self.line.keep(head, raw)
         let (connection, listener) = (self.connection, self.connection.listener)
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
         self.noteVersion(raw)
@@ -386,6 +388,7 @@ final class Exchange {
         self.session = nil
         self.forgetReplay()
         Accounting.count(self, reason, extras?.fault, now: now)
+        if self.connection.listener.isLogged { self.worker.requests.note(self, reason, now: now) }
         if let extras, reason != .banned { Accounting.judgeSuspects(of: self, extras) }
         if let line = self.logLine.take() { Accounting.end(line, of: self, extras, reason, trace: trace, now: now) }
     }

@@ -31,6 +31,7 @@ final class Worker: @unchecked Sendable {
     private(set) var accessLog: LoopAccessLog?
     let answers: AnswerBook
     let files = FilesOfTurn()
+    let requests = LoopRequests()
     var spans = LoopSpans()
     /// What the loop has to do with UDP; nil where there are no sockets, as in tests.
     let datagrams: LoopDatagrams?

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Base
 import Control
-import Glibc
 import Terminal
 
 /// `apus ban`: all nodes refuse a client, or limit it.
@@ -29,7 +28,6 @@ struct BanCommand: ParsableCommand {
         for client in clients {
             var order = BanOrder(client: client, duration: duration?.duration ?? .seconds(3_600))
             (order.limit, order.reason) = (limit, reason)
-            order.own = getenv("SSH_CLIENT").map { [String(String(cString: $0).prefix { $0 != " " })] } ?? []
             let report = try admin.ask { try $0.send(order) }
             for ban in report.bans {
                 let change = ban.limit.map { "limited to \($0) requests a minute" } ?? "banned"

@@ -50,7 +50,7 @@ struct TopCommand: ParsableCommand {
         var (now, source) = (first, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         while true {
-            for line in TopView(now).lines { Console.print(line.text) }
+            for line in TopView(now, top: source.top).lines { Console.print(line.text) }
             guard !once, end.map({ .now < $0 }) ?? true else { return }
             _ = Self.sleep(until: .now + Self.interval)
             Console.print("")
@@ -66,7 +66,7 @@ struct TopCommand: ParsableCommand {
         var failure: AdminClientError?
         while end.map({ .now < $0 }) ?? true {
             let trouble = failure.map { [ScreenLine(text: "\($0)", style: .alarm)] } ?? []
-            Screen.draw { trouble + TopView(now, columns: $0).lines }
+            Screen.draw { trouble + TopView(now, top: source.top, columns: $0).lines }
             guard Self.sleep(until: min(.now + Self.interval, end ?? .now + Self.interval)) else { return }
             do throws(AdminClientError) {
                 now = try source.read(client)

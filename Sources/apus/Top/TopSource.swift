@@ -13,11 +13,15 @@ struct TopSource {
     }
 
     private var before: Moment?
+    /// The top lists as of the last question; nil where the node does not show them.
+    private(set) var top: TopReport?
 
     /// Asks; throws when the node does not answer.
     mutating func read(_ client: AdminClient) throws(AdminClientError) -> Overview {
         do {
-            return try client.cluster()
+            let overview = try client.cluster()
+            top = overview.showsPeople == true ? try client.top(most: 5) : nil
+            return overview
         } catch .refused(status: 404, _) {
             return try readEarlier(client)
         }

@@ -9,10 +9,11 @@ struct TopView {
     static let columnsMin = 80
 
     private let now: Overview
+    private let top: TopReport?
     private let columns: Int
 
-    init(_ now: Overview, columns: Int = TopView.columnsMin) {
-        self.now = now
+    init(_ now: Overview, top: TopReport? = nil, columns: Int = TopView.columnsMin) {
+        (self.now, self.top) = (now, top)
         self.columns = max(columns, Self.columnsMin)
     }
 
@@ -35,7 +36,13 @@ struct TopView {
             }
         }
         if now.cluster != nil { lines += [ScreenLine(text: "")] + memberLines }
-        return lines + [ScreenLine(text: "")] + poolLines
+        return lines + [ScreenLine(text: "")] + poolLines + topLines
+    }
+
+    private var topLines: [ScreenLine] {
+        (top.map { ReportText.lists($0, columns: columns) } ?? []).flatMap { list in
+            [ScreenLine(text: "")] + list.enumerated().map { ScreenLine(text: $1, style: $0 == 0 ? .heading : .plain) }
+        }
     }
 
     // MARK: Members

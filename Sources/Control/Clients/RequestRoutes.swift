@@ -1,0 +1,72 @@
+import ApusConfiguration
+import HTTPWire
+import NIOHTTP1
+import Statistics
+
+/// `/v1/requests` and `/v1/top`.
+enum RequestRoutes {
+    private typealias Refusal = RouteTable.Refusal
+
+    static let paths = (requests: "/v1/requests", top: "/v1/top")
+
+    static func all(_ desk: any RequestDesk) -> [RouteTable.Entry] {
+        [
+            .init(method: .GET, path: .exactly(paths.requests), use: .personal) { request in
+                let sample = await desk.requests(try filter(request.query))
+                guard !sample.isRefused else {
+                    throw Refusal(.serviceUnavailable, "too many watch the requests; end one")
+                }
+                return try .json(sample)
+            },
+            .init(method: .GET, path: .exactly(paths.top), use: .personal) { request in
+                let most = try Query(request.query, keys: ["most"])["most"].flatMap { Int($0) } ?? 10
+                return try .json(await desk.top(most: min(max(most, 1), 100)))
+            },
+        ]
+    }
+
+    private static func filter(_ text: String) throws(RouteTable.Refusal) -> RequestFilter {
+        let query = try Query(text, keys: ["watch", "pool", "status", "path", "client", "slower"])
+        guard let watch = query["watch"].flatMap({ UInt64($0) }) else {
+            throw Refusal(.badRequest, "watch must be a number of your choice, the same in each question")
+        }
+        var filter = RequestFilter()
+        (filter.watch, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
+        if let client = filter.client, IPNetwork(client) == nil {
+            throw Refusal(.badRequest, "client must be an address, or a network such as 192.0.2.0/24")
+        }
+        if filter.path?.hasPrefix("/") == false { throw Refusal(.badRequest, "path must begin with /") }
+        if let status = query["status"]?.lowercased() {
+            let ends = status.split(separator: "-")
+            guard (1...2).contains(ends.count), let low = ends.first.flatMap({ Int($0.replacing("x", with: "0")) }),
+                let high = ends.last.flatMap({ Int($0.replacing("x", with: "9")) }), low <= high, high <= 999
+            else {
+                throw Refusal(
+                    .badRequest,
+                    "status must be one such as 404, a class such as 5xx, or a range such as 400-599"
+                )
+            }
+            (filter.lowestStatus, filter.highestStatus) = (low, high)
+        }
+        if let slower = query["slower"] {
+            guard let time = Duration(text: slower), time <= .seconds(86_400) else {
+                throw Refusal(.badRequest, "slower must be a duration such as 250ms, up to 24h")
+            }
+            filter.microseconds = time.nanoseconds / 1_000
+        }
+        return filter
+    }
+}
+
+extension AdminClient {
+    /// The path that asks for requests; keys without a value are left out.
+    package static func requestsPath(_ query: KeyValuePairs<String, String?>) -> String {
+        let pairs = query.compactMap { key, value in value.map { "\(key)=\(PathName.encoded($0))" } }
+        return RequestRoutes.paths.requests + "?" + pairs.joined(separator: "&")
+    }
+
+    /// `/v1/top`, read.
+    package func top(most: Int) throws(AdminClientError) -> TopReport {
+        try read(TopReport.self, at: "\(RequestRoutes.paths.top)?most=\(most)")
+    }
+}

@@ -1,0 +1,84 @@
+import Balancing
+import Base
+import HTTPWire
+import NIOConcurrencyHelpers
+import NIOCore
+import Routing
+package import Statistics
+
+/// What one event loop notes of each request that ends: counts for the top lists, and records for those who watch.
+///
+/// Confined to its event loop.
+final class LoopRequests {
+    var watches: [RequestWatch] = []
+    private var requests = 0
+    private var clients = TopTable()
+    private var failingClients = TopTable()
+    private var paths = TopTable()
+    private var failures = TopTable()
+    private let salt = UInt64.random(in: .min ... .max)
+
+    func note(_ exchange: Exchange, _ reason: AnswerReason?, now: UInt64) {
+        let status = exchange.record.status
+        let hasFailed = status >= 400 || reason?.isBackendFailure == true
+        self.requests &+= 1
+        if let client = exchange.connection.client.address?.subscriber {
+            let hash = Mixing.combine(client.high ^ self.salt, client.low)
+            withUnsafeBytes(of: client) { text in
+                self.clients.count(hash, text: text)
+                if hasFailed { self.failingClients.count(hash, text: text) }
+            }
+        }
+        exchange.line.withParts { _, place, _ in
+            let place = UnsafeRawBufferPointer(rebasing: place.prefix(TopTable.textMax - 2))
+            let hash = XXH64.hash(place, seed: self.salt)
+            self.paths.count(hash, text: place)
+            if hasFailed { self.countFailure(status, place, hash: hash) }
+        }
+        if !self.watches.isEmpty { for watch in self.watches { watch.note(exchange, reason, now: now) } }
+    }
+
+    /// The text is the status in two bytes, then the place.
+    private func countFailure(_ status: Int, _ place: UnsafeRawBufferPointer, hash: UInt64) {
+        withUnsafeTemporaryAllocation(byteCount: place.count + 2, alignment: 2) { text in
+            text.storeBytes(of: UInt16(clamping: status), as: UInt16.self)
+            UnsafeMutableRawBufferPointer(rebasing: text[2...]).copyMemory(from: place)
+            self.failures.count(Mixing.combine(hash, UInt64(status)), text: UnsafeRawBufferPointer(text))
+        }
+    }
+
+    /// Returns the counts since the last call.
+    fileprivate func take() -> TopTraffic {
+        func client(_ text: UnsafeRawBufferPointer) -> String {
+            BanSubject(client: text.loadUnaligned(as: IPAddress.self)).text
+        }
+        func place(_ text: some Collection<UInt8>) -> String {
+            text.isEmpty ? "(no valid request)" : String(decoding: text, as: UTF8.self)
+        }
+        var top = TopTraffic()
+        (top.requests, self.requests) = (self.requests, 0)
+        top.clients = self.clients.take(name: client)
+        top.failingClients = self.failingClients.take(name: client)
+        top.paths = self.paths.take { place($0) }
+        top.failures = self.failures.take { "\($0.loadUnaligned(as: UInt16.self)) \(place($0.dropFirst(2)))" }
+        return top
+    }
+}
+
+extension ProxyServer {
+    /// The clients, paths and failures of all event loops since the last call.
+    package func takeTopTraffic() async -> TopTraffic {
+        var all = TopTraffic()
+        for worker in self.workers where !self.state.withLockedValue({ $0.isShutDown }) {
+            guard let top = try? await worker.eventLoop.submit({ worker.requests.take() }).get() else { continue }
+            all.add(top)
+        }
+        return all
+    }
+
+    /// Has requests that end from now on go to these watches, and to no others.
+    package func use(_ watches: [RequestWatch]) {
+        guard !self.state.withLockedValue({ $0.isShutDown }) else { return }
+        for worker in self.workers { worker.eventLoop.execute { worker.requests.watches = watches } }
+    }
+}

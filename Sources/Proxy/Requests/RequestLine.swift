@@ -1,0 +1,44 @@
+import HTTPWire
+
+/// Method, host and path of a request, kept without an allocation until its end; long ones are cut off.
+struct RequestLine {
+    private static let limits = (method: 16, host: 80, all: 256)
+
+    private var bytes: (SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>) = (.zero, .zero, .zero, .zero)
+    /// Where the host begins, where the path does, and where that ends.
+    private var host = 0
+    private var path = 0
+    private var end = 0
+
+    /// For bytes that are no request.
+    mutating func clear() { (self.host, self.path, self.end) = (0, 0, 0) }
+
+    @inline(__always)
+    mutating func keep(_ head: RequestHead, _ raw: UnsafeRawBufferPointer) {
+        let host = min(head.methodName.count, Self.limits.method)
+        let path = host + min(head.host.count, Self.limits.host)
+        let end = min(path + head.path.count, Self.limits.all)
+        withUnsafeMutableBytes(of: &self.bytes) { own in
+            guard let target = own.baseAddress, let source = raw.baseAddress else { return }
+            target.copyMemory(from: source + head.methodName.offset, byteCount: host)
+            (target + host).copyMemory(from: source + head.host.offset, byteCount: path - host)
+            (target + path).copyMemory(from: source + head.path.offset, byteCount: end - path)
+        }
+        (self.host, self.path, self.end) = (host, path, end)
+    }
+
+    /// Calls a closure with the method, with host and path in one, and with the length of the host.
+    ///
+    /// It is mutating so that the bytes are not copied.
+    @inline(__always)
+    mutating func withParts<Result>(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer, Int) -> Result) -> Result {
+        let (host, path, end) = (self.host, self.path, self.end)
+        return withUnsafeBytes(of: &self.bytes) { own in
+            body(
+                UnsafeRawBufferPointer(rebasing: own[..<host]),
+                UnsafeRawBufferPointer(rebasing: own[host..<end]),
+                path - host
+            )
+        }
+    }
+}

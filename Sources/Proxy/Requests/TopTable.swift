@@ -1,0 +1,79 @@
+import Glibc
+import Statistics
+
+/// Counts the most frequent of many short texts on one event loop, in fixed memory and without allocations.
+///
+/// A text has four places. When others have them all, each of the four loses a count, and the text is not counted (Misra and Gries).
+/// So a count is too low by no more than the number of times that this has happened at its places.
+struct TopTable: ~Copyable {
+    /// Bytes of a text; what is behind them makes no difference.
+    static let textMax = 128
+    private static let sets = 256
+    private static let ways = 4
+
+    /// One cache line.
+    private struct Places {
+        var hashes: SIMD4<UInt64>
+        var counts: SIMD4<UInt32>
+        var lengths: SIMD4<UInt8>
+        var losses: UInt32
+    }
+
+    private let places: UnsafeMutablePointer<Places>
+    private let texts: UnsafeMutableRawPointer
+    private var isUsed = false
+
+    /// Pages that nobody writes to take no memory.
+    init() {
+        let size = Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)
+        guard let memory = mmap(nil, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
+            memory != MAP_FAILED
+        else {
+            preconditionFailure("no memory for the counts of clients and paths")
+        }
+        self.places = memory.bindMemory(to: Places.self, capacity: Self.sets)
+        self.texts = memory + Self.sets * MemoryLayout<Places>.stride
+    }
+
+    deinit { munmap(self.places, Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)) }
+
+    /// Counts a text by its hash, which clients must not be able to foresee.
+    @inline(__always)
+    mutating func count(_ hash: UInt64, text: UnsafeRawBufferPointer) {
+        let set = Int(truncatingIfNeeded: hash >> 32) & (Self.sets - 1)
+        let places = self.places + set
+        self.isUsed = true
+        for way in 0..<Self.ways where places.pointee.hashes[way] == hash {
+            places.pointee.counts[way] &+= 1
+            return
+        }
+        for way in 0..<Self.ways where places.pointee.counts[way] == 0 {
+            let length = min(text.count, Self.textMax)
+            (places.pointee.hashes[way], places.pointee.counts[way]) = (hash, 1)
+            places.pointee.lengths[way] = UInt8(truncatingIfNeeded: length)
+            if let start = text.baseAddress {
+                (self.texts + (set * Self.ways + way) * Self.textMax).copyMemory(from: start, byteCount: length)
+            }
+            return
+        }
+        places.pointee.counts &-= 1
+        places.pointee.losses &+= 1
+    }
+
+    /// Returns all counts and begins anew; `name`: Makes a text readable.
+    mutating func take(name: (UnsafeRawBufferPointer) -> String) -> TopCounts {
+        var top = TopCounts()
+        for set in 0..<Self.sets where self.isUsed {
+            let places = self.places[set]
+            top.error = max(top.error, Int(places.losses))
+            for way in 0..<Self.ways where places.counts[way] > 0 {
+                let start = self.texts + (set * Self.ways + way) * Self.textMax
+                top.counts[name(UnsafeRawBufferPointer(start: start, count: Int(places.lengths[way]))), default: 0] +=
+                    Int(places.counts[way])
+            }
+            self.places[set] = Places(hashes: .zero, counts: .zero, lengths: .zero, losses: 0)
+        }
+        self.isUsed = false
+        return top
+    }
+}

@@ -1,0 +1,44 @@
+import Base
+import Statistics
+import Testing
+
+@testable import Proxy
+
+@Suite struct TopTableTests {
+    @Test("no count is too high, or too low by more than the stated error, after tables and nodes were added up")
+    func error() throws {
+        var random = FastGenerator(seed: 1)
+        var (truth, cluster) = ([String: Int](), TopMinutes())
+        for _ in 0..<3 {
+            var table = TopTable()
+            var node = TopMinutes()
+            for minute: UInt64 in [7, 7, 8] {
+                for _ in 0..<20_000 {
+                    // One request in ten is for one of five paths; the others are all different, nearly.
+                    let number = random.next() % 10 == 0 ? random.next() % 5 : 5 + random.next() % 1_000_000
+                    truth["/\(number)", default: 0] += 1
+                    Array("/\(number)".utf8).withUnsafeBytes { table.count(Mixing.mix(number), text: $0) }
+                }
+                var traffic = TopTraffic()
+                traffic.paths = table.take { String(decoding: $0, as: UTF8.self) }
+                node.add(traffic, minute: minute)
+            }
+            cluster.add(try #require(Packer.value(TopMinutes.self, in: Packer.bytes(node.keeping(100)))))
+        }
+        let top = cluster.minutes.reduce(into: TopCounts()) { $0.add($1.paths) }
+        #expect(truth.allSatisfy { (0...top.error).contains($0.value - top.counts[$0.key, default: 0]) })
+        #expect(top.error < 180_000 / 500)
+        #expect(top.first(5).map(\.key).sorted() == ["/0", "/1", "/2", "/3", "/4"])
+    }
+
+    @Test("what is older than five minutes is forgotten")
+    func forgetting() {
+        var (minutes, traffic) = (TopMinutes(), TopTraffic())
+        traffic.clients.counts = ["192.0.2.1": 1]
+        minutes.add(traffic, minute: 100)
+        minutes.add(TopTraffic(), minute: 104)
+        #expect(minutes.minutes.map(\.clients.counts.count) == [0, 0, 0, 0, 1])
+        minutes.add(TopTraffic(), minute: 105)
+        #expect(minutes.minutes.allSatisfy { $0 == TopTraffic() })
+    }
+}
