@@ -74,7 +74,10 @@ let package = Package(
         .target(name: "Sharing", dependencies: ["Base", "Statistics"]),
         .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
-        .target(name: "Access", dependencies: ["Base", "CCrypt", "Cryptography", "HTTPWire"]),
+        .target(
+            name: "Access",
+            dependencies: ["ApusConfiguration", "Base", "CCrypt", "Cryptography", "HTTPWire", "Statistics"]
+        ),
         .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "CQUIC", "Cryptography", "HTTPWire"]),
         .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
         .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
@@ -128,7 +131,7 @@ let package = Package(
                     "Access", "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "CLinux",
                     "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "Multiplexing", "HTTPWire",
                     "Logs",
-                    "Routing", "Statistics", "Systemd", "Tracing",
+                    "Routing", "Sharing", "Statistics", "Systemd", "Tracing",
                 ],
                 and: nio + tls + logging
             )
@@ -198,7 +201,10 @@ let package = Package(
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
         .testTarget(name: "SharingTests", dependencies: ["Base", "Sharing", "Statistics"]),
         .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
-        .testTarget(name: "AccessTests", dependencies: ["Access", "Base", "HTTPWire"]),
+        .testTarget(
+            name: "AccessTests",
+            dependencies: ["Access", "ApusConfiguration", "Base", "Cryptography", "HTTPWire", "Statistics"]
+        ),
         .testTarget(
             name: "GossipTests",
             dependencies: ["Base", "Gossip", "TestSupport"],

@@ -1,7 +1,7 @@
 // Authentication of a route's clients, and what pages of other origins may do there (CORS).
 
 extension Route {
-    /// How clients authenticate: one of `basic_auth`, `forward_auth` and `jwt`.
+    /// How clients authenticate: one of `basic_auth`, `forward_auth`, `jwt` and `openid`.
     package enum AuthenticationMethod: Sendable, Equatable {
         /// `basic_auth`.
         case password(Passwords)
@@ -9,6 +9,8 @@ extension Route {
         case service(ForwardAuth)
         /// `jwt`.
         case token(Tokens)
+        /// `openid`, with the `jwt` that may stand beside it.
+        indirect case openID(OpenID)
         /// `off` on a route whose listener tells backends who clients are by these header fields: clients cannot send them here.
         case open(hiding: [String])
 
@@ -18,12 +20,19 @@ extension Route {
             case .password(let passwords): passwords.userHeader.map { [$0] } ?? []
             case .service(let service): service.copiedHeaders
             case .token(let tokens): tokens.claimHeaders.map(\.name)
+            case .openID(let signIn): (signIn.claimHeaders + (signIn.tokens?.claimHeaders ?? [])).map(\.name)
             case .open: []
             }
         }
 
         /// The parameter of the query that may have a token; nil for none.
-        package var tokenParameter: String? { if case .token(let tokens) = self { tokens.parameter } else { nil } }
+        package var tokenParameter: String? {
+            switch self {
+            case .token(let tokens): tokens.parameter
+            case .openID(let signIn): signIn.tokens?.parameter
+            case .password, .service, .open: nil
+            }
+        }
     }
 
     /// The `basic_auth` of a route or a listener: names and passwords (RFC 7617).

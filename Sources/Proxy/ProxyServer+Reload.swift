@@ -143,6 +143,7 @@ extension ProxyServer {
     /// Reads what the settings of all listeners of a configuration are built with.
     func readForListeners(_ configuration: Configuration) throws {
         try self.maps.read(configuration)
+        try self.signIns.readKeys(for: configuration)
         self.neverBanned.withLockedValue { $0 = configuration.neverBanned }
     }
 

@@ -33,6 +33,7 @@ package final class ProxyServer: Sendable {
     /// How many connections each client has, for all limits on that; they outlive a reload as well.
     let clientCounts = ClientCounts()
     package let bans: BanBook
+    package let signIns: SignIns
     /// As of the configuration whose listeners are being built.
     let neverBanned = NIOLockedValueBox<[AddressRange]>([])
     /// Clients that limits turned away, until the log tells of them.
@@ -174,8 +175,8 @@ package final class ProxyServer: Sendable {
         (self.version, self.stickyKeys, self.bans) = (version, stickyKeys, BanBook(node: nodeName))
         (self.inherited, self.inheritedQUIC, self.quic) = (inherited, QUICSockets.all(of: inherited), quic)
         (self.controlLoop, self.logger) = (controlLoop, logger)
-        var random = FastGenerator(seed: seed)
-        let counts = LogCounts()
+        self.signIns = SignIns(keys: quic.source, eventLoop: controlLoop, logger: logger)
+        var (random, counts) = (FastGenerator(seed: seed), LogCounts())
         let accessLog = AccessLog(configuration.log, counts: counts)
         self.accessLogCounts = counts
         self.accessLogs = NIOLockedValueBox(AccessLogs(present: accessLog))

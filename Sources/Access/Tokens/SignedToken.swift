@@ -49,7 +49,7 @@ package struct TokenRules: Sendable, Equatable {
 
 /// A JSON Web Token with a valid signature and valid claims (RFC 7519).
 package struct SignedToken: Sendable, Equatable {
-    private let claims: [String: TokenValue]
+    package let claims: Claims
     /// Seconds since 1970 at which it expires; nil for never.
     package let expiry: Double?
 
@@ -78,7 +78,7 @@ package struct SignedToken: Sendable, Equatable {
                 && candidate.key.isValid(signature, of: signed, by: algorithm)
         }
         guard isSigned else { throw .signature }
-        self.claims = claims
+        self.claims = Claims(claims)
         expiry = claims["exp"]?.number
         try check(rules, now: Double(now))
     }
@@ -100,16 +100,7 @@ package struct SignedToken: Sendable, Equatable {
         }
     }
 
-    /// A claim by its name, or by the names on the way to it with dots between them, as in `realm_access.roles`.
-    package func claim(_ path: String) -> TokenValue? {
-        if let value = claims[path] { return value }
-        var value = TokenValue.object(claims)
-        for name in path.split(separator: ".") {
-            guard case .object(let object) = value, let next = object[String(name)] else { return nil }
-            value = next
-        }
-        return value
-    }
+    package func claim(_ path: String) -> TokenValue? { claims[path] }
 
     /// The token in a value of `Authorization`; nil for another scheme.
     package static func bearer(authorization value: some Collection<UInt8>) -> [UInt8]? {

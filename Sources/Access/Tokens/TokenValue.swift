@@ -1,7 +1,7 @@
 import FoundationEssentials
 
 /// A value of JSON in a token or a set of keys.
-package enum TokenValue: Sendable, Equatable, Decodable {
+package enum TokenValue: Sendable, Equatable, Codable {
     case none
     case truth(Bool)
     case number(Double)
@@ -23,6 +23,18 @@ package enum TokenValue: Sendable, Equatable, Decodable {
             self = .list(list)
         } else {
             self = .object(try value.decode([String: TokenValue].self))
+        }
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        var container = encoder.singleValueContainer()
+        switch self {
+        case .none: try container.encodeNil()
+        case .truth(let truth): try container.encode(truth)
+        case .number(let number): try container.encode(number)
+        case .text(let text): try container.encode(text)
+        case .list(let list): try container.encode(list)
+        case .object(let object): try container.encode(object)
         }
     }
 

@@ -16,6 +16,19 @@ package enum PercentText {
         return String(decoding: text, as: UTF8.self)
     }
 
+    /// Encodes all but letters, digits and `-._~`, as a part of a URL needs it (RFC 3986 section 2.3).
+    package static func escaped(_ bytes: some Sequence<UInt8>) -> String {
+        var text: [UInt8] = []
+        for byte in bytes {
+            if byte == UInt8(ascii: "~") || Self.isPlain(byte) && !":[]".utf8.contains(byte) {
+                text.append(byte)
+            } else {
+                text += [UInt8(ascii: "%"), Self.digits[Int(byte >> 4)], Self.digits[Int(byte & 15)]]
+            }
+        }
+        return String(decoding: text, as: UTF8.self)
+    }
+
     /// Reads a name; nil when it is not one that ``encode(_:)`` wrote.
     package static func decode(_ text: String) -> String? {
         if text == "%" { return "" }

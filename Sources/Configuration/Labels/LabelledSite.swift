@@ -45,7 +45,7 @@ struct LabelledRoute {
     /// Keys that can be left out without letting anybody in.
     private static let harmlessKeys = Set(Route.actionKeys + Answers.keys + ["cors", "request_id"])
         .subtracting(guardKeys)
-    private static let guardKeys = ["basic_auth", "forward_auth", "jwt", "rate_limit", "client_limit"]
+    private static let guardKeys = ["basic_auth", "forward_auth", "jwt", "openid", "ban", "rate_limit", "client_limit"]
 
     /// Whether it restricts access.
     var isGuarded: Bool { isClosed || Self.guardKeys.contains { keys.settings[$0] != nil } }

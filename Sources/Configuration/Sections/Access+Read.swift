@@ -2,7 +2,7 @@
 /// which take precedence.
 struct AccessKeys: Sendable, Equatable {
     /// Keys one of which says how clients prove who they are.
-    private static let authentication = ["basic_auth", "forward_auth", "jwt"]
+    private static let authentication = ["basic_auth", "forward_auth", "openid", "jwt"]
     static let names = authentication + ["cors", "request_id"]
 
     private var authentication: Route.AuthenticationMethod?
@@ -11,25 +11,40 @@ struct AccessKeys: Sendable, Equatable {
 
     init() {}
 
+    var isOpenID: Bool { if case .openID = authentication { true } else { false } }
+
     /// Reads a section; what it does not set is taken from `outer`.
     init(_ section: Section, pools: PoolNames, within outer: AccessKeys = AccessKeys()) {
         self = outer
         let given = Self.authentication.filter { section.field($0) != nil }
-        if given.count > 1 {
+        if given.count > 1, given != ["openid", "jwt"] {
             section.field.fail("\(given.joined(separator: " and ")) exclude each other; keep one")
         }
         if outer.authentication != nil { for key in given { section.field(key)?.refuseInPart() } }
         if let key = given.first, let field = section.field(key) {
             let hidden = outer.authentication?.identityHeaders ?? []
             let open = hidden.isEmpty ? nil : Route.AuthenticationMethod.open(hiding: hidden)
-            authentication = field.isOff ? open : Self.read(field, key, pools: pools)
+            authentication = field.isOff ? open : Self.read(field, key, pools: pools, within: outer.authentication)
+        }
+        if given == ["openid", "jwt"], let field = section.field("jwt") {
+            let tokens = field.isOff ? nil : Route.Tokens.read(field)
+            if case .openID(var signIn) = authentication {
+                signIn.tokens = tokens
+                authentication = .openID(signIn)
+            } else if let tokens {
+                authentication = .token(tokens)
+            }
         }
         if let field = section.field("cors") { crossOrigin = field.isOff ? nil : Route.CrossOrigin.read(field) }
         namesRequests = section.read("request_id", default: namesRequests) { $0.boolean() }
     }
 
-    private static func read(_ field: Field, _ key: String, pools: PoolNames) -> Route.AuthenticationMethod? {
-        switch key {
+    private static func read(_ field: Field, _ key: String, pools: PoolNames, within outer: Route.AuthenticationMethod?)
+        -> Route.AuthenticationMethod?
+    {
+        let signIn: Route.OpenID? = if case .openID(let signIn) = outer { signIn } else { nil }
+        return switch key {
+        case "openid": Route.OpenID.read(field, within: signIn).map(Route.AuthenticationMethod.openID)
         case "basic_auth": Route.Passwords.read(field).map(Route.AuthenticationMethod.password)
         case "forward_auth": Route.ForwardAuth.read(field, pools: pools).map(Route.AuthenticationMethod.service)
         default: Route.Tokens.read(field).map(Route.AuthenticationMethod.token)
@@ -78,7 +93,7 @@ extension Listener {
     func checkSecrecy(_ section: Section) {
         let needsSecrecy = routes.contains { route in
             switch route.authentication {
-            case .password, .token: true
+            case .password, .token, .openID: true
             case .service, .open, nil: false
             }
         }
@@ -88,7 +103,8 @@ extension Listener {
         else {
             return
         }
-        let place = ["basic_auth", "jwt", "routes"].lazy.compactMap { section.field($0) }.first ?? section.field
+        let place =
+            ["basic_auth", "openid", "jwt", "routes"].lazy.compactMap { section.field($0) }.first ?? section.field
         place.warn(
             "passwords and tokens come here without TLS, for everybody on their way to read; add tls to the listener, or name "
                 + "the proxy before it that has it in trusted_proxies"

@@ -87,7 +87,7 @@ extension Route.ForwardAuth {
 }
 
 extension Route.Tokens {
-    /// Issuers, audiences and fields, each.
+    /// Issuers and audiences, each.
     private static let listLimit = 64
 
     static func read(_ field: Field) -> Self? {
@@ -97,7 +97,6 @@ extension Route.Tokens {
             section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.text() } ?? []
         }
         let place = readKeys(section)
-        let claims = section.field("claim_headers")?.named("names of fields, each with a claim", limit: listLimit) ?? []
         let tokens = Self(
             keys: place ?? .file(""),
             issuers: texts("issuer", "issuers"),
@@ -120,14 +119,7 @@ extension Route.Tokens {
                 }
                 return name
             },
-            claimHeaders: claims.compactMap { entry in
-                if let fault = HeaderDirection.request.fault(of: entry.name) {
-                    entry.failName(fault)
-                    return nil
-                }
-                return entry.field.text(expecting: "the name of a claim, such as sub")
-                    .map { Route.HeaderLine(name: entry.name, value: $0) }
-            }
+            claimHeaders: section.field("claim_headers")?.claimHeaders() ?? []
         )
         return place == nil ? nil : tokens
     }
@@ -154,6 +146,19 @@ extension Route.Tokens {
 }
 
 extension Field {
+    /// Fields that backends get, each with the name of a claim.
+    func claimHeaders() -> [Route.HeaderLine] {
+        named("names of fields, each with a claim", limit: 64).compactMap { entry in
+            if let fault = HeaderDirection.request.fault(of: entry.name) {
+                entry.failName(fault)
+                return nil
+            }
+            return entry.field.text(expecting: "the name of a claim, such as sub").map {
+                Route.HeaderLine(name: entry.name, value: $0)
+            }
+        }
+    }
+
     /// The name of a field that backends get.
     fileprivate func requestFieldName() -> String? {
         guard let name = text(expecting: "the name of a field") else { return nil }

@@ -1,23 +1,12 @@
+import Base
+
 /// Names within the paths of the admin API.
 enum PathName {
     /// What is wrong with a path whose names cannot be read.
     static let problem = CommandBody.Problem(message: "the path must be UTF-8, percent-encoded (%25 for %)")
 
     /// Writes a name: all but letters, digits and `-._~` is percent-encoded.
-    static func encoded(_ name: String) -> String {
-        var text = ""
-        for byte in name.utf8 {
-            let scalar = Unicode.Scalar(byte)
-            if byte < 0x80,
-                "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~".unicodeScalars.contains(scalar)
-            {
-                text.unicodeScalars.append(scalar)
-            } else {
-                text += "%" + (byte < 16 ? "0" : "") + String(byte, radix: 16, uppercase: true)
-            }
-        }
-        return text
-    }
+    static func encoded(_ name: String) -> String { PercentText.escaped(name.utf8) }
 
     /// Reads a name; nil when it is no percent-encoded UTF-8.
     static func decoded(_ text: Substring) -> String? {

@@ -7,19 +7,22 @@ struct CommonWork: Sendable {
     private let questions: MemberQuestions
     private let bans: BanService
     private let requests: RequestService
+    private let sessions: SessionService
 
     init(_ part: Node.ClusterPart, proxy: ProxyServer, reload: Reload, lists: ListClient) {
         self.questions = part.questions
         self.bans = BanService(proxy.bans, part, client: lists) { reload.whole }
         self.requests = RequestService(of: proxy, questions: part.questions)
+        self.sessions = SessionService(proxy.signIns, part)
     }
 
     /// Reads what was kept on disk, before the node takes requests.
     func restore() async {
         await self.bans.restore()
+        await self.sessions.keeper.restore()
     }
 
-    var services: [any Service] { [self.bans, self.requests] }
+    var services: [any Service] { [self.bans, self.requests, self.sessions] }
 
     func end() { self.questions.end() }
 

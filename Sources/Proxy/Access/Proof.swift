@@ -114,13 +114,15 @@ struct TokenGate: ProofGate {
     private let rules: TokenRules
     private let cookie: [UInt8]?
     private let claims: [Route.HeaderLine]
+    /// The `openid` beside it, whose `allow` holds for tokens too.
+    private let signIn: Route.OpenID?
     /// Stands for what a token must have and what is taken from it: routes with other rules may have the same keys.
     private let mark: [UInt8]
     private let field = RequestField("authorization")
 
     /// `findings`: The cache of results, which also reads the files; throws for one that cannot be used.
-    init(_ tokens: Route.Tokens, findings: ProofCache) throws {
-        self.findings = findings
+    init(_ tokens: Route.Tokens, findings: ProofCache, beside signIn: Route.OpenID? = nil) throws {
+        (self.findings, self.signIn) = (findings, signIn)
         switch tokens.keys {
         case .file(let path):
             let file = try findings.file(path) { try AccessFileCheck.keys($0, path) }
@@ -138,7 +140,9 @@ struct TokenGate: ProofGate {
         )
         self.cookie = tokens.cookie.map { Array($0.utf8) }
         self.claims = tokens.claimHeaders
-        let lists = [tokens.issuers, tokens.audiences, self.claims.flatMap { [$0.name, $0.value] }]
+        // Results by the rules of `openid` are this gate's alone.
+        let own = signIn == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
+        let lists = [tokens.issuers, tokens.audiences, self.claims.flatMap { [$0.name, $0.value] }, own]
         self.mark = findings.key(
             "rules",
             ["\(self.rules.leeway)"].map { Array($0.utf8) }
@@ -159,7 +163,7 @@ struct TokenGate: ProofGate {
         guard let keys = self.keys() else {
             return Proof(key: [], client: ProvenClient()) { (.unclear("the keys of tokens are not there yet"), 0) }
         }
-        let (rules, claims, missesKey) = (self.rules, self.claims, self.missesKey)
+        let (rules, claims, missesKey, signIn) = (self.rules, self.claims, self.missesKey, self.signIn)
         // Each file, and each reload, has generations of its own, so a result never counts for other keys.
         let key = self.findings.key("token", [Array("\(keys.generation)".utf8), self.mark, text])
         return Proof(key: key, client: ProvenClient()) {
@@ -167,9 +171,13 @@ struct TokenGate: ProofGate {
             do throws(TokenFault) {
                 let token = try SignedToken(text, keys: keys.content, rules: rules, now: now)
                 let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.lifetimes.good
-                let lines = claims.compactMap { claim in
+                if let signIn, !token.claims.meet(signIn) {
+                    return (.bad("the token is not among those of allow"), Self.lifetimes.bad)
+                }
+                var lines: [FieldLine] = claims.compactMap { claim in
                     token.claim(claim.value)?.fieldText.map { (claim.name, Array($0.utf8)) }
                 }
+                if let signIn, claims.isEmpty { lines = token.claims.fields(for: signIn) }
                 let client = ProvenClient(lines, fallback: token.claim("sub")?.fieldText ?? "")
                 return (.good(client), UInt64(min(left, Self.lifetimes.good) * 1e9))
             } catch {

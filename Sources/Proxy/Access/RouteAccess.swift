@@ -1,5 +1,6 @@
 import Access
 import ApusConfiguration
+import Certificates
 import HTTPWire
 import Routing
 
@@ -9,6 +10,16 @@ final class RouteAccess: Sendable {
     enum Gate: Sendable {
         case proof(any ProofGate)
         case service(AuthService)
+        case signIn(SignInGate)
+
+        /// What checks passwords or tokens; nil where none are looked at.
+        var proofs: (any ProofGate)? {
+            switch self {
+            case .proof(let gate): gate
+            case .signIn(let gate): gate.tokens
+            case .service: nil
+            }
+        }
     }
 
     /// Nil where everybody gets in.
@@ -22,8 +33,8 @@ final class RouteAccess: Sendable {
 
     /// Compiles a route's rules; nil when it has none.
     ///
-    /// `findings`: The cache of checked passwords and tokens. Throws for a file that cannot be used.
-    init?(_ route: Route, findings: ProofCache) throws {
+    /// `findings`: The cache of checked passwords and tokens. `signIns`: The listener's. Throws for a file that cannot be used.
+    init?(_ route: Route, findings: ProofCache, signIns: inout SignInGates?) throws {
         guard route.authentication != nil || route.crossOrigin != nil else { return nil }
         self.tokenParameter = route.authentication?.tokenParameter.map { Array($0.utf8) }
         self.identityNames = FieldNames(route.authentication?.identityHeaders ?? [])
@@ -32,6 +43,12 @@ final class RouteAccess: Sendable {
             case .password(let passwords): .proof(try PasswordGate(passwords, findings: findings))
             case .token(let tokens): .proof(try TokenGate(tokens, findings: findings))
             case .service(let service): .service(try AuthService(service))
+            case .openID(let rules):
+                if let gate = try signIns?.gate(rules, for: route.match.hosts, findings: findings) {
+                    .signIn(gate)
+                } else {
+                    throw TLSFault("openid", "has no keys for its cookies")
+                }
             case .open: nil
             }
         }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import HTTPWire
 import NIOCore
 import Routing
@@ -106,15 +107,7 @@ struct SignIn: Sendable {
         var head = ByteBuffer(string: "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\nLocation: \(self.place)")
         head.writeString(self.place.contains("?") ? "&rd=" : "?rd=")
         let takesPath = self.takesPath ?? self.isAt("\(request.client.scheme)://\(host)")
-        for byte in takesPath ? uri : url {
-            switch byte {
-            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
-                UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: "_"),
-                UInt8(ascii: "~"):
-                head.writeInteger(byte)
-            default: head.writeString("%\(byte < 16 ? "0" : "")\(String(byte, radix: 16, uppercase: true))")
-            }
-        }
+        head.writeString(PercentText.escaped(takesPath ? uri : url))
         head.writeString("\r\nCache-Control: no-store\r\nContent-Length: 0\r\n")
         for cookie in cookies { head.write(("Set-Cookie", cookie.value)) }
         return RouteAnswer(status: status, head: head, body: ByteBuffer())

@@ -97,6 +97,14 @@ final class Exchange {
         if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
         self.noteVersion(raw)
         if let traces = listener.settings.traces { self.span = Spans.begin(for: self, raw, by: traces) }
+        guard listener.settings.signIns == nil else {
+            return SignInCookies.takeOut(of: self, raw) { self.admitAndLog($0, at: listener, now: now) }
+        }
+        return self.admitAndLog(raw, at: listener, now: now)
+    }
+
+    @inline(__always)
+    private func admitAndLog(_ raw: UnsafeRawBufferPointer, at listener: LoopListener, now: UInt64) -> Destination {
         let destination = self.admit(raw, now: now)
         if let log = self.worker.accessLog, listener.isLogged {
             self.logLine = Accounting.beginLine(of: self, raw, in: log)
@@ -127,6 +135,7 @@ final class Exchange {
         if Admission.isMisdirected(self.parser.request.host.slice(of: raw), on: connection.stream) {
             return self.prepare(for: .refusal(Refusal(.misdirected)), raw)
         }
+        if listener.settings.signIns != nil, let step = self.takeSignInStep(raw) { return self.prepare(for: step, raw) }
         return self.findRoute(raw, search)
     }
 
@@ -305,29 +314,6 @@ final class Exchange {
             }
         }
         self.connect(to: backend, of: pool, now: now)
-    }
-
-    /// Writes the request, as far as it is there, to a connection that is now this exchange's.
-    func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
-        self.upstream = upstream
-        upstream.exchange = self
-        self.machine.attached(reused: upstream.isReused)
-        upstream.backend.counts.requests &+= 1
-        self.noteSent(now: now)
-        if upstream.announcement != nil { Announcements.send(upstream) }
-        if self.extras?.logsInConnection == true { self.connection.logIn(upstream) }
-        if let head = self.requestHead, self.machine.request == .complete, self.replayBody == nil {
-            upstream.send(head)
-        } else {
-            // A head with a body is sent together with what has arrived of the body.
-            if let head = self.requestHead { upstream.enqueue(head) }
-            if let body = self.replayBody { upstream.enqueue(body) }
-            self.attempt?.needsFlush = upstream.needsFlush
-        }
-        self.arm(pool, now: now)
-        // The client's bytes may end the exchange.
-        self.connection.backendAttached()
-        upstream.resumeReading()
     }
 
     // MARK: Answer

@@ -18,7 +18,7 @@ package final class QUICShared: Sendable {
     }
 
     private let names: (node: String, host: String)
-    private let source: KeySource?
+    let source: KeySource?
     private let present = NIOLockedValueBox<QUICKeys?>(nil)
     private let members = NIOLockedValueBox<[(name: String, host: String, place: Whereabouts)]>([])
     /// Made of ``members`` when it is first needed.

@@ -36,7 +36,8 @@ extension ProxyServer {
             findings: self.findings,
             issued: self.issued,
             maps: self.maps.present,
-            bans: (self.bans, self.neverBanned.withLockedValue { $0 })
+            bans: (self.bans, self.neverBanned.withLockedValue { $0 }),
+            signIns: self.signIns
         )
     }
 

@@ -13,6 +13,8 @@ struct ListenerSettings: Sendable {
     var router: Router
     /// By route, its access rules; empty where no route has any.
     var access: [RouteAccess?]
+    /// Nil where no listener of the node has `openid`.
+    var signIns: SignInGates?
     /// What pages of other origins may do where there is no route; nil where nothing says it.
     var origins: OpenOrigins?
     /// Fields by which routes tell backends who the client is; nil where none does.
@@ -131,6 +133,7 @@ struct ListenerSettings: Sendable {
         var maps: ValueMaps?
         /// The node's bans, and the clients that they do not hold for.
         var bans: (book: BanBook, excepted: [AddressRange])?
+        var signIns: SignIns?
     }
 
     /// The settings of a listener.
@@ -170,8 +173,9 @@ struct ListenerSettings: Sendable {
             shelf: shelf,
             countsPaths: listener.countsPaths
         )
-        let access = try listener.routes.map { try RouteAccess($0, findings: limits.findings) }
-        self.access = access.contains { $0 != nil } ? access : []
+        var signIns = SignInGates(limits.signIns)
+        let access = try listener.routes.map { try RouteAccess($0, findings: limits.findings, signIns: &signIns) }
+        (self.access, self.signIns) = (access.contains { $0 != nil } ? access : [], signIns)
         self.origins = OpenOrigins(listener)
         self.identity = IdentityNames(listener)
         self.streamRouter = listener.streams.map { StreamRouter($0) }

@@ -62,6 +62,7 @@ extension LoopListener {
         settings.origins = nil
         settings.gate = nil
         settings.bans = nil
+        settings.signIns = nil
         settings.answers = nil
         return LoopListener(settings)
     }

@@ -23,6 +23,14 @@ package enum UsualPage {
     /// A page without external resources; its last line is what a user can pass on when asking for help.
     private static func page(_ facts: ErrorFacts) -> String {
         let (title, advice) = self.words(for: facts.status)
+        return self.page(facts, title: title, advice: advice, link: nil)
+    }
+
+    /// The same with other words, and a link to what a visitor can do next.
+    package static func page(_ facts: ErrorFacts, title: String, advice: String, link: (text: String, target: String)?)
+        -> String
+    {
+        let anchor = link.map { " <a href=\"\(self.escaped($0.target, for: .markup))\">\($0.text)</a>" } ?? ""
         let request = facts.requestID.isEmpty ? "" : "<br>\(self.escaped(facts.requestID, for: .markup))"
         return """
             <!doctype html>
@@ -47,7 +55,7 @@ package enum UsualPage {
             <main>
             <p class="status">\(facts.status) \(facts.phrase)</p>
             <h1>\(title)</h1>
-            <p>\(advice)</p>
+            <p>\(self.escaped(advice, for: .markup))\(anchor)</p>
             <p class="facts">\(facts.time)\(request)</p>
             </main>
             </html>
@@ -63,11 +71,11 @@ package enum UsualPage {
         case 404, 410: ("There is no such page", "Check the address for typing errors, or start from the home page.")
         case 408: ("That took too long", "Your request did not arrive in time. Please try again.")
         case 413: ("That is too large", "The site does not accept this much at once.")
-        case 414, 431: ("The request is too long", "Deleting this site's cookies in your browser may help.")
+        case 414, 431: ("The request is too long", "Deleting the cookies of this site in your browser may help.")
         case 429: ("Too many requests", "Please wait a moment before you try again.")
         case 400..<500: ("This did not work", "The site could not make sense of the request.")
         case 502...504: ("The site is not available right now", "Please try again in a few minutes.")
-        default: ("Something went wrong", "This is the site's fault, not yours. Please try again later.")
+        default: ("Something went wrong", "The fault is with the site, not with you. Please try again later.")
         }
     }
 

@@ -41,7 +41,7 @@ extension Route {
     /// Whether clients have to prove who they are.
     private var isGuarded: Bool {
         switch self.authentication {
-        case .password, .token, .service: true
+        case .password, .token, .service, .openID: true
         case .open, nil: false
         }
     }

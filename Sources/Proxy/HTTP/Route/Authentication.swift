@@ -13,7 +13,7 @@ enum Authentication {
     fileprivate static let authorization = RequestField("authorization")
 
     /// Whether a client is let in.
-    enum Verdict {
+    enum Verdict: Sendable {
         /// It is let in, and gets these cookies.
         case admitted(ProvenClient, cookies: [FieldLine] = [])
         /// It is refused; the last text is the challenge that it gets in `WWW-Authenticate`, if there is one.
@@ -29,13 +29,30 @@ enum Authentication {
         case known(Verdict)
         /// It has to be found out, by checking this proof, or by asking a service where there is none.
         case open(Proof?)
+        /// A provider or other members have to be asked.
+        case awaited(@Sendable () async -> Verdict)
     }
 
     /// Looks for a proof in a request, and whether it is known already.
     ///
     /// `token`: What its query had by the name that is for tokens; nil for nothing.
-    static func look(at request: RequestView, token: [UInt8]?, by gate: RouteAccess.Gate, now: UInt64) -> Finding {
-        guard case .proof(let gate) = gate else { return .open(nil) }
+    static func look(
+        at request: RequestView,
+        token: [UInt8]?,
+        cookies: SignInCookies?,
+        by gate: RouteAccess.Gate,
+        now: UInt64
+    ) -> Finding {
+        if case .signIn(let gate) = gate,
+            let finding = gate.look(
+                at: request,
+                cookies: cookies,
+                hasToken: gate.tokens?.proof(in: request, token: token) != nil
+            )
+        {
+            return finding
+        }
+        guard let gate = gate.proofs else { return .open(nil) }
         guard let proof = gate.proof(in: request, token: token) else {
             return .known(.refused(cause: Self.noCredentials, challenge: gate.challenge(isWrong: false)))
         }
@@ -53,10 +70,16 @@ enum Authentication {
         let exchange = held.exchange
         // No deadline is needed: the check always calls back, and has a timeout of its own.
         exchange.worker.timers.clear(exchange.connection)
-        switch held.route.access.gate {
-        case .proof(let gate)?:
-            guard let proof = held.proof else { return }
-            let eventLoop = exchange.worker.eventLoop
+        let eventLoop = exchange.worker.eventLoop
+        switch held.finding {
+        case .known(let verdict): self.end(held, verdict)
+        case .awaited(let find):
+            Task {
+                let verdict = await find()
+                eventLoop.execute { self.end(held, verdict) }
+            }
+        case .open(let proof?):
+            guard let gate = held.route?.access.gate?.proofs else { return }
             gate.findings.examine(proof, of: exchange.connection.client.address, now: now) { finding in
                 eventLoop.execute {
                     switch finding {
@@ -68,7 +91,8 @@ enum Authentication {
                     }
                 }
             }
-        case .service(let service)?:
+        case .open(nil):
+            guard case .service(let service)? = held.route?.access.gate else { return }
             let question = held.withView { service.question(about: $0) }
             let client = exchange.connection
             InnerConnection.send(question, for: client, by: service.listener(client.listener)) { bytes in
@@ -80,7 +104,6 @@ enum Authentication {
                 }
                 self.end(held, held.withView { service.verdict(answer, about: $0) })
             }
-        case nil: break
         }
     }
 
@@ -121,7 +144,10 @@ extension Exchange {
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result {
-        guard let names = self.connection.listener.settings.tokenParameters, self.parser.request.hasQuery else {
+        let listener = self.connection.listener
+        guard self.parser.request.hasQuery else { return body(raw) }
+        let isStep = listener.settings.signIns?.steps(askedBy: self.view(raw)).isEmpty == false
+        guard let names = isStep ? SignInSteps.secretParameters : listener.settings.tokenParameters else {
             return body(raw)
         }
         return ChangedHead.use(without: names, for: self, raw, body) ?? body(raw)
@@ -134,22 +160,39 @@ extension Exchange {
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> Destination {
-        switch Authentication.look(at: self.view(raw), token: token, by: gate, now: self.worker.now) {
-        case .known(let verdict): return self.enter(route, verdict, raw)
-        case .open(let proof):
-            return self.hold(.authentication(UnprovenRequest(self, raw, route: route, proof: proof)))
-        }
+        let cookies = self.extras?.signInCookies
+        let finding = Authentication.look(
+            at: self.view(raw),
+            token: token,
+            cookies: cookies,
+            by: gate,
+            now: self.worker.now
+        )
+        if case .known(let verdict) = finding { return self.enter(route, verdict, raw) }
+        return self.hold(.authentication(UnprovenRequest(self, raw, route: route, finding: finding)))
+    }
+
+    /// Holds a request by which a browser comes back from a provider or signs out, whatever the routes are; nil for all others.
+    func takeSignInStep(_ raw: UnsafeRawBufferPointer) -> Destination? {
+        let request = self.view(raw)
+        guard let clients = self.connection.listener.settings.signIns?.steps(askedBy: request),
+            let step = clients.first?.step(at: request.path)
+        else { return nil }
+        let visit = SignInSteps.Visit(request, cookies: self.extras?.signInCookies)
+        let finding = Authentication.Finding.awaited { await SignInSteps.answer(step, visit, by: clients) }
+        return self.hold(.authentication(UnprovenRequest(self, raw, route: nil, finding: finding)))
     }
 
     /// Who answers the request, now that it is known whether its client is let in.
     fileprivate func enter(
-        _ route: GatedRoute,
+        _ route: GatedRoute?,
         _ verdict: Authentication.Verdict,
         _ raw: UnsafeRawBufferPointer
     ) -> Destination {
         let extras = self.useExtras()
         switch verdict {
         case .admitted(let client, let cookies):
+            guard let route else { return .refusal(Refusal(.internalError)) }
             // From here on the request has the fields that say who the client is.
             extras.user = client.user
             let names = route.access.identityNames
@@ -168,6 +211,7 @@ extension Exchange {
             extras.fault = AnswerFault(cause)
             extras.hasFailedToSignIn =
                 answer.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
+            if route == nil, answer.status == 400 || answer.status == 403 { extras.hasFailedToSignIn = true }
             return .answer(answer)
         case .unknown(let cause):
             extras.fault = AnswerFault(cause)
@@ -178,14 +222,15 @@ extension Exchange {
 
 /// A request that is held until it is known who sent it.
 final class UnprovenRequest: HeldRequest, @unchecked Sendable {
-    let route: GatedRoute
-    /// The proof that is checked; nil where a service is asked.
-    let proof: Proof?
+    /// Nil for a step of a sign-in.
+    let route: GatedRoute?
+    /// What is to be found out.
+    let finding: Authentication.Finding
 
     /// Holds the request whose head was just parsed.
-    init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: GatedRoute, proof: Proof?) {
+    init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: GatedRoute?, finding: Authentication.Finding) {
         self.route = route
-        self.proof = proof
+        self.finding = finding
         super.init(exchange, raw)
     }
 }

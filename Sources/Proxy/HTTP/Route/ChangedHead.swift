@@ -46,7 +46,8 @@ enum ChangedHead {
         )
     }
 
-    private static func use<Result>(
+    /// The same with another text in any place, which is no longer than the one before.
+    static func use<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         in place: ByteRange,

@@ -53,3 +53,28 @@ enum RequestSender {
         }
     }
 }
+
+extension Exchange {
+    /// Writes the request, as far as it is there, to a connection that is now this exchange's.
+    func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
+        self.upstream = upstream
+        upstream.exchange = self
+        self.machine.attached(reused: upstream.isReused)
+        upstream.backend.counts.requests &+= 1
+        self.noteSent(now: now)
+        if upstream.announcement != nil { Announcements.send(upstream) }
+        if self.extras?.logsInConnection == true { self.connection.logIn(upstream) }
+        if let head = self.requestHead, self.machine.request == .complete, self.replayBody == nil {
+            upstream.send(head)
+        } else {
+            // A head with a body is sent together with what has arrived of the body.
+            if let head = self.requestHead { upstream.enqueue(head) }
+            if let body = self.replayBody { upstream.enqueue(body) }
+            self.attempt?.needsFlush = upstream.needsFlush
+        }
+        self.arm(pool, now: now)
+        // The client's bytes may end the exchange.
+        self.connection.backendAttached()
+        upstream.resumeReading()
+    }
+}

@@ -1,0 +1,134 @@
+package import ApusConfiguration
+import Base
+import Cryptography
+
+/// Why somebody is not signed in, for the log; it has no secret.
+package enum SignInFault: Error, Sendable, Equatable {
+    /// The provider, or what it has sent, says no.
+    case refused(String)
+    /// The provider is away, or its answer makes no sense.
+    case unavailable(String)
+
+    package var text: String {
+        switch self {
+        case .refused(let text), .unavailable(let text): text
+        }
+    }
+
+    /// A code of an error as RFC 6749 has them; anything else may be anybody's text.
+    package static func code(_ text: String) -> String {
+        text.utf8.count <= 40 && text.utf8.allSatisfy { (97...122).contains($0) || $0 == 95 } ? text : "an error"
+    }
+}
+
+/// What a provider says of itself (OpenID Connect Discovery 1.0), and the messages to it.
+package struct ProviderFacts: Sendable, Equatable {
+    package typealias Pairs = [(name: String, value: String)]
+
+    private let client: Route.OpenID.Client
+    private let authorization: String
+    package let token: String
+    package let keys: String
+    package let userInfo: String?
+    package let revocation: String?
+    private let endSession: String?
+    /// Whether it names itself in each answer that a browser brings (RFC 9207).
+    private let namesItself: Bool
+    private var takesSecretInBody: Bool
+
+    package static func place(of issuer: String) -> String {
+        (issuer.hasSuffix("/") ? String(issuer.dropLast()) : issuer) + "/.well-known/openid-configuration"
+    }
+
+    package init(document: [UInt8], for client: Route.OpenID.Client) throws(SignInFault) {
+        guard let facts = TokenValue.object(document), let issuer = facts["issuer"]?.text else {
+            throw .unavailable("the provider's description is no JSON with an issuer")
+        }
+        guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
+            throw .unavailable("the provider calls itself \(PlainText.of(issuer, bytesMax: 200)); write that as issuer")
+        }
+        func url(_ name: String) -> String? {
+            // Only an issuer on this host may be without TLS.
+            let schemes = client.issuer.hasPrefix("http://") ? ["https://", "http://"] : ["https://"]
+            guard let text = facts[name]?.text, schemes.contains(where: text.hasPrefix),
+                text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "#") })
+            else { return nil }
+            return text
+        }
+        guard let authorization = url("authorization_endpoint"), let token = url("token_endpoint"),
+            let keys = url("jwks_uri")
+        else {
+            throw .unavailable("the provider names no URLs of https for authorization, tokens and keys")
+        }
+        if let methods = facts["code_challenge_methods_supported"]?.texts, !methods.contains("S256") {
+            throw .unavailable("the provider has no PKCE with S256")
+        }
+        (self.client, self.authorization, self.token, self.keys) = (client, authorization, token, keys)
+        (userInfo, revocation, endSession) = (
+            url("userinfo_endpoint"), url("revocation_endpoint"), url("end_session_endpoint")
+        )
+        namesItself = facts["authorization_response_iss_parameter_supported"] == .truth(true)
+        takesSecretInBody = facts["token_endpoint_auth_methods_supported"]?.texts.contains("client_secret_post") == true
+    }
+
+    // MARK: By the browser
+
+    /// Where a person signs in.
+    package func signInURL(_ attempt: SignInAttempt, state: String, callback: String) -> String {
+        let challenge = Base64.text(of: SHA256.hash(Array(attempt.verifier.utf8)), as: .url)
+        return Self.url(
+            authorization,
+            [
+                ("response_type", "code"), ("client_id", client.id), ("redirect_uri", callback),
+                ("scope", client.scopes.joined(separator: " ")), ("state", state), ("nonce", attempt.nonce),
+                ("code_challenge", challenge), ("code_challenge_method", "S256"),
+            ]
+        )
+    }
+
+    /// Whether the parameter `iss` of an answer is as it must be; nil for none.
+    package func isSender(_ issuer: String?) -> Bool { issuer.map { $0 == client.issuer } ?? !namesItself }
+
+    /// Where a person signs out; nil for a provider without such a place.
+    package func signOutURL(idToken: String) -> String? {
+        let pairs = [
+            ("client_id", client.id), ("id_token_hint", idToken), ("post_logout_redirect_uri", client.signedOut ?? ""),
+        ]
+        return endSession.map { Self.url($0, pairs.filter { !$0.1.isEmpty }) }
+    }
+
+    // MARK: By the node
+
+    /// Fields and body of a POST by which the client proves who it is.
+    package func request(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
+        var (fields, pairs): (Pairs, Pairs) = (
+            [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
+        )
+        // Providers disagree on whether the secret in the field is escaped, so the body comes first.
+        if let secret = client.secret, !takesSecretInBody {
+            let login = "\(Self.escaped(client.id)):\(Self.escaped(secret))"
+            fields.append(("Authorization", "Basic \(Base64.text(of: Array(login.utf8)))"))
+        } else {
+            pairs += [("client_id", client.id)] + (client.secret.map { [("client_secret", $0)] } ?? [])
+        }
+        return (fields, Array(Self.form(pairs).utf8))
+    }
+
+    /// The same for a provider that has refused the client; nil where there is no other way to send the secret.
+    package var withSecretInField: Self? {
+        guard takesSecretInBody, client.secret != nil else { return nil }
+        var other = self
+        other.takesSecretInBody = false
+        return other
+    }
+
+    private static func url(_ place: String, _ pairs: Pairs) -> String {
+        place + (place.contains("?") ? "&" : "?") + form(pairs)
+    }
+
+    private static func form(_ pairs: Pairs) -> String {
+        pairs.map { "\($0.name)=\(escaped($0.value))" }.joined(separator: "&")
+    }
+
+    private static func escaped(_ text: String) -> String { PercentText.escaped(text.utf8) }
+}

@@ -1,0 +1,126 @@
+package import ApusConfiguration
+package import Statistics
+
+/// What a provider has given for a code or a refresh token.
+package struct IssuedTokens: Sendable, Equatable {
+    package let id: String?
+    package let access: String?
+    let refresh: String?
+    /// Seconds for which they are good; nil where that is not said.
+    let lifetime: Double?
+
+    /// Reads an answer of the provider's token endpoint.
+    package init(status: Int, body: [UInt8]) throws(SignInFault) {
+        let answer = TokenValue.object(body)
+        guard status == 200, let answer, answer["error"] == nil else {
+            let code = answer?["error"]?.text.map(SignInFault.code)
+            let text = "the provider answered \(status)" + (code.map { ": \($0)" } ?? "")
+            // Dex says `invalid_request` of a token that has ended. A wrong secret of this client is no person's fault.
+            let isOfPerson = [
+                "invalid_grant", "invalid_request", "access_denied", "token_inactive", "interaction_required",
+            ].contains(code)
+            throw isOfPerson && status < 500 && status != 429 ? .refused(text) : .unavailable(text)
+        }
+        func token(_ name: String) -> String? {
+            answer[name]?.text.flatMap { !$0.isEmpty && $0.utf8.allSatisfy { (0x20..<0x7F).contains($0) } ? $0 : nil }
+        }
+        (id, access, refresh) = (token("id_token"), token("access_token"), token("refresh_token"))
+        lifetime = answer["expires_in"].flatMap { $0.number ?? $0.text.flatMap(Double.init) }.flatMap {
+            $0 > 0 ? $0 : nil
+        }
+    }
+
+    /// Checks the ID token as OpenID Connect Core 1.0 says in section 3.1.3.7.
+    ///
+    /// - Parameters:
+    ///   - keys: The provider's.
+    ///   - client: Whom it must be for.
+    ///   - nonce: What it must have; nil after a refresh.
+    ///   - now: Seconds since 1970.
+    /// - Returns: What it says.
+    /// - Throws: Why it is refused.
+    package func identity(keys: KeySet, client: Route.OpenID.Client, nonce: String?, now: Int) throws(SignInFault)
+        -> Claims
+    {
+        guard let id else { throw .refused("the provider has sent no ID token") }
+        let claims: Claims
+        do throws(TokenFault) {
+            let rules = TokenRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
+            claims = try SignedToken(Array(id.utf8), keys: keys, rules: rules, now: now).claims
+        } catch {
+            throw .refused(error.text)
+        }
+        guard claims["exp"]?.number != nil, claims["sub"]?.text?.isEmpty == false, let issued = claims["iat"]?.number
+        else {
+            throw .refused("the token lacks its subject or its times")
+        }
+        guard issued <= Double(now + 60) else { throw .refused(TokenFault.notYetValid.text) }
+        guard claims["azp"].map({ $0.text == client.id }) ?? (claims["aud"]?.texts.count == 1) else {
+            throw .refused("the token was issued to another client")
+        }
+        guard nonce == nil || claims["nonce"]?.text == nonce else { throw .refused("the token is of another sign-in") }
+        return claims
+    }
+}
+
+/// A person who has signed in; times are milliseconds since 1970.
+package struct SignInSession: Packable, Sendable {
+    /// Bytes of a cookie's value: browsers keep 4,096 with its name.
+    package static let cookieSizeMax = 3_800
+    /// Bytes of a session that the cluster keeps.
+    package static let sizeMax = 256 << 10
+    /// Claims that are about the token, and not about the person.
+    private static let tokenClaims = ["aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ"]
+
+    package private(set) var id: (high: UInt64, low: UInt64) = (0, 0)
+    /// Grows with each refresh.
+    package private(set) var revision: UInt32 = 0
+    package private(set) var end: UInt64 = 0
+    /// From then on a request begins a refresh, and from the second time on it waits for that.
+    package private(set) var refreshTimes: (due: UInt64, late: UInt64) = (.max, .max)
+    /// JSON; empty in a cookie that only refers to what the cluster keeps.
+    package private(set) var claims: [UInt8] = []
+    package private(set) var refreshToken = ""
+    package private(set) var idToken = ""
+
+    package init() {}
+
+    /// A session without tokens yet.
+    package init(_ attempt: SignInAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
+
+    /// Takes what a provider has given; `claims`: Nil where it has said nothing new.
+    package mutating func take(_ tokens: IssuedTokens, claims new: Claims?, now: UInt64) throws(SignInFault) {
+        let expiry = new?["exp"]?.number.map { $0 - Double(now / 1_000) }
+        if var new {
+            if let former = Claims(json: claims), former["sub"] != new["sub"] {
+                throw .refused("the token is of another person")
+            }
+            for name in Self.tokenClaims { new.values[name] = nil }
+            claims = new.json
+        }
+        (revision, refreshToken, idToken) = (revision + 1, tokens.refresh ?? refreshToken, tokens.id ?? idToken)
+        let seconds = [tokens.lifetime, expiry].compactMap(\.self).min() ?? 300
+        let lifetime = UInt64(min(max(seconds, 2), 86_400) * 1_000)
+        if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
+    }
+
+    /// Itself and what may stand for it in a cookie, the largest first: without the ID token, and a mere reference.
+    package var forms: [Self] {
+        var (shorter, reference) = (self, self)
+        shorter.idToken = ""
+        (reference.idToken, reference.refreshToken, reference.claims) = ("", "", [])
+        return [self, shorter, reference]
+    }
+
+    package mutating func pack(_ packer: inout Packer) {
+        packer.number(&id.high)
+        packer.number(&id.low)
+        packer.number(&revision)
+        packer.number(&end)
+        packer.number(&refreshTimes.due)
+        packer.number(&refreshTimes.late)
+        packer.data(&claims)
+        packer.text(&refreshToken)
+        packer.text(&idToken)
+    }
+}

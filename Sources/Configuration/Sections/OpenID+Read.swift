@@ -1,0 +1,95 @@
+extension Route.OpenID {
+    private static let clientKeys = [
+        "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "signed_out",
+    ]
+
+    /// `outer`: The listener's, which a route that names no issuer has with its own rules.
+    static func read(_ field: Field, within outer: Self?) -> Self? {
+        // The node connects to the issuer.
+        field.refuseInPart()
+        guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
+            return nil
+        }
+        let hasOwnClient = outer == nil || clientKeys.contains { section.field($0) != nil }
+        var signIn = hasOwnClient ? readClient(section).map { Self(client: $0) } : outer
+        let allowed = section.field("allow")?.list(of: "conditions", limit: 64).compactMap(Allowed.read)
+        let groupsClaim = section.readOptional("groups_claim") {
+            $0.text(expecting: "the name of a claim, such as groups")
+        }
+        let headers = section.field("claim_headers")?.claimHeaders()
+        if let allowed { signIn?.allowed = allowed }
+        if let groupsClaim { signIn?.groupsClaim = groupsClaim }
+        if let headers { signIn?.claimHeaders = headers }
+        return signIn
+    }
+
+    private static func readClient(_ section: Section) -> Client? {
+        let issuer = section.required("issuer", "the provider's URL, such as https://login.example.com").flatMap(
+            readIssuer
+        )
+        let id = section.required("client_id", "the name that the provider has for this site")?.text()
+        var client = Client(issuer: issuer ?? "", id: id ?? "")
+        client.secret = section.readOptional("client_secret") {
+            $0.hiddenText(expecting: "a secret such as ${file:PATH}")
+        }
+        client.authorities = section.readOptional("ca") { $0.authorities() }
+        if let scopes = section.field("scopes")?.list(of: "scopes", limit: 64) {
+            let names = scopes.compactMap { $0.text(expecting: "a scope such as email") }
+            // Providers' manuals write them in one line.
+            client.scopes =
+                ["openid"] + names.flatMap { $0.split(separator: " ").map(String.init) }.filter { $0 != "openid" }
+        }
+        client.path = section.read("path", default: client.path) { field in
+            Route.Path.matched(field).map { $0.hasSuffix("/") ? String($0.dropLast()) : $0 }
+        }
+        client.lifetime = section.read("session", default: client.lifetime) {
+            $0.duration(in: .seconds(1) ... .seconds(90 * 86_400))
+        }
+        client.signedOut = section.readOptional("signed_out") { $0.webURL(expecting: "the URL of a page")?.text }
+        return issuer == nil || id == nil ? nil : client
+    }
+
+    private static func readIssuer(_ field: Field) -> String? {
+        guard let url = field.webURL(expecting: "the URL of a provider, such as https://login.example.com") else {
+            return nil
+        }
+        if !url.isSecure, !url.address.isOfThisHost {
+            field.fail("must begin with https://, since secrets go there and keys come from there")
+        } else if url.target.contains("?") || url.target.contains("/.well-known/") {
+            field.fail("must be the issuer alone; remove the query, and /.well-known/openid-configuration")
+        }
+        return url.text
+    }
+
+    /// Reports what would make each node of a cluster refuse the cookies of the others.
+    static func checkKeys(of listeners: [(listener: Listener, field: Field)], cluster: Configuration.Cluster?) {
+        guard cluster?.security == .insecure else { return }
+        for (listener, field) in listeners
+        where listener.access.isOpenID || listener.routes.contains(where: { $0.openID != nil }) {
+            field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
+        }
+    }
+}
+
+extension Route.OpenID.Allowed {
+    fileprivate static func read(_ field: Field) -> Self? {
+        guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
+        if field.names == [] { field.fail("would let everybody in; name groups, domains, emails or claims") }
+        func texts(_ field: Field?, _ what: String) -> [String] {
+            field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
+        }
+        var allowed = Self()
+        allowed.groups = texts(section.field("groups"), "groups")
+        allowed.emails = texts(section.field("emails"), "email addresses").map { $0.lowercased() }
+        allowed.domains = texts(section.field("domains"), "domains").map { $0.lowercased() }
+        if let wrong = allowed.domains.first(where: { !Names.isDomain($0) }) {
+            section.field("domains")?.fail(
+                "\(Shown.text(wrong)) is no domain; write what follows the @, such as example.com"
+            )
+        }
+        for claim in section.field("claims")?.named("claims, each with its values", limit: 64) ?? [] {
+            allowed.claims[claim.name] = texts(claim.field, "values")
+        }
+        return allowed
+    }
+}

@@ -1,0 +1,182 @@
+import Access
+import ApusConfiguration
+import Base
+import Certificates
+import Logging
+import NIOConcurrencyHelpers
+import NIOCore
+import NIOPosix
+
+/// Talks with the provider of one client of OpenID Connect.
+final class Provider: Sendable {
+    /// For how long an answer, or its lack, tells whether the provider is there.
+    private static let freshness = Duration.seconds(5)
+    private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
+    /// Requests under way at a time: anybody can bring codes that are none.
+    private static let requestsMax = 256
+
+    private struct State {
+        var http: HTTPClient?
+        var look: (time: ContinuousClock.Instant, task: Task<Result<ProviderFacts, SignInFault>, Never>)?
+        /// As of the last answer that was good.
+        var facts: ProviderFacts?
+        var keys: (time: ContinuousClock.Instant, set: KeySet)?
+        var requests = 0
+        var trouble: String?
+    }
+
+    let client: Route.OpenID.Client
+    private let eventLoop: any EventLoop
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+
+    init(_ client: Route.OpenID.Client, eventLoop: any EventLoop, logger: Logger) {
+        (self.client, self.eventLoop, self.logger) = (client, eventLoop, logger)
+    }
+
+    /// What it says of itself now; throws when it is away. All who ask within some seconds get one answer.
+    func presentFacts() async throws(SignInFault) -> ProviderFacts {
+        let task = self.state.withLockedValue { state in
+            if let look = state.look, .now - look.time < Self.freshness { return look.task }
+            let task = Task { await self.describe() }
+            state.look = (.now, task)
+            return task
+        }
+        return try await task.value.get()
+    }
+
+    /// What it has said of itself at any time.
+    func facts() async throws(SignInFault) -> ProviderFacts {
+        if let facts = self.state.withLockedValue({ $0.facts }) { return facts }
+        return try await self.presentFacts()
+    }
+
+    private func describe() async -> Result<ProviderFacts, SignInFault> {
+        do throws(SignInFault) {
+            let document = try await self.get(
+                ProviderFacts.place(of: self.client.issuer),
+                timeout: Self.timeouts.description
+            )
+            let facts = try ProviderFacts(document: document, for: self.client)
+            self.state.withLockedValue { ($0.facts, $0.trouble) = (facts, nil) }
+            return .success(facts)
+        } catch {
+            self.tell(error)
+            return .failure(error)
+        }
+    }
+
+    /// Logs that the provider cannot be used, once for each reason.
+    private func tell(_ fault: SignInFault) {
+        guard case .unavailable(let reason) = fault else { return }
+        let isNews = self.state.withLockedValue { state in
+            defer { state.trouble = reason }
+            return state.trouble != reason
+        }
+        guard isNews else { return }
+        self.logger.error(
+            "a provider cannot be used; who is signed in goes on",
+            metadata: ["issuer": "\(self.client.issuer)", "reason": "\(reason)"]
+        )
+    }
+
+    // MARK: Tokens
+
+    /// Gets tokens for a code or a refresh token.
+    func tokens(for grant: ProviderFacts.Pairs) async throws(SignInFault) -> IssuedTokens {
+        let facts = try await self.facts()
+        do throws(SignInFault) {
+            var answer = try await self.post(facts.token, facts.request(grant))
+            // A provider may name both ways, and take one from each client.
+            if answer.status == 401, let other = facts.withSecretInField {
+                answer = try await self.post(facts.token, other.request(grant))
+            }
+            return try IssuedTokens(status: answer.status, body: answer.body)
+        } catch {
+            self.tell(error)
+            throw error
+        }
+    }
+
+    /// What the provider says of the person: in the ID token, and for what that lacks at its own URL.
+    ///
+    /// `nonce`: Nil after a refresh.
+    func claims(in tokens: IssuedTokens, nonce: String?) async throws(SignInFault) -> Claims {
+        let (facts, now) = (try await self.facts(), Int(WallClock.seconds))
+        let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
+        var claims = known.flatMap { try? tokens.identity(keys: $0, client: self.client, nonce: nonce, now: now) }
+        if claims == nil {
+            // The provider may have new keys.
+            guard let keys = try? KeySet(document: try await self.get(facts.keys)) else {
+                let fault = SignInFault.unavailable("the provider's keys cannot be read")
+                self.tell(fault)
+                throw fault
+            }
+            self.state.withLockedValue { $0.keys = (.now, keys) }
+            claims = try tokens.identity(keys: keys, client: self.client, nonce: nonce, now: now)
+        }
+        guard let claims else { throw .refused("the provider has sent no ID token") }
+        guard let place = facts.userInfo, let access = tokens.access else { return claims }
+        let answer = try await self.send(
+            place,
+            fields: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
+        )
+        guard answer.status < 500 else { throw .unavailable("the provider answered \(answer.status) about a person") }
+        // Some providers refuse tokens there that are meant for others, and some sign their answer.
+        guard answer.status == 200, let more = Claims(json: answer.body) else { return claims }
+        guard more["sub"] == claims["sub"] else { throw .refused("the provider has told of another person") }
+        return claims.adding(more)
+    }
+
+    /// Ends a refresh token, if the provider has a place for that (RFC 7009).
+    func revoke(_ token: String) async {
+        guard !token.isEmpty, let facts = try? await self.facts(), let place = facts.revocation else { return }
+        _ = try? await self.post(place, facts.request([("token", token), ("token_type_hint", "refresh_token")]))
+    }
+
+    // MARK: Requests
+
+    private func get(_ url: String, timeout: Duration = Provider.timeouts.tokens) async throws(SignInFault) -> [UInt8] {
+        let answer = try await self.send(url, fields: [("Accept", "application/json")], timeout: timeout)
+        guard answer.status == 200 else { throw .unavailable("the provider answered \(answer.status)") }
+        return answer.body
+    }
+
+    private func post(_ url: String, _ request: (fields: ProviderFacts.Pairs, body: [UInt8])) async throws(SignInFault)
+        -> HTTPClient.Answer
+    {
+        try await self.send(url, method: "POST", fields: request.fields, body: request.body)
+    }
+
+    private func send(
+        _ url: String,
+        method: String = "GET",
+        fields: ProviderFacts.Pairs,
+        body: [UInt8] = [],
+        timeout: Duration = Provider.timeouts.tokens
+    ) async throws(SignInFault) -> HTTPClient.Answer {
+        let count = self.state.withLockedValue { state in
+            state.requests += 1
+            return state.requests
+        }
+        defer { self.state.withLockedValue { $0.requests -= 1 } }
+        guard count <= Self.requestsMax else { throw .unavailable("too many requests wait for the provider") }
+        guard let address = WebAddress(url) else { throw .unavailable("the provider names a URL that is none") }
+        do {
+            return try await self.http().send(
+                HTTPClient.Request(method: method, address, fields: fields, body: body, timeout: timeout)
+            )
+        } catch {
+            throw .unavailable("the provider gives no answer: \((error as? HTTPClient.Failure)?.text ?? "\(error)")")
+        }
+    }
+
+    private func http() async throws -> HTTPClient {
+        if let known = self.state.withLockedValue({ $0.http }) { return known }
+        let made = try await NIOThreadPool.singleton.runIfActive {
+            try HTTPClient(trusting: self.client.authorities, eventLoop: self.eventLoop)
+        }
+        self.state.withLockedValue { $0.http = made }
+        return made
+    }
+}

@@ -1,0 +1,171 @@
+import Access
+import ApusConfiguration
+import Balancing
+import Base
+import Cryptography
+import HTTPWire
+import NIOConcurrencyHelpers
+import Routing
+import Sharing
+
+/// `openid` on a route: lets people in by their cookies and programs by their tokens, and leads browsers to the sign-in.
+final class SignInGate: Sendable {
+    /// A session as this route sees it, so that a cookie is decrypted once and not with each request.
+    private final class Person: Sendable {
+        let text: [UInt8]
+        let host: String
+        let id: (high: UInt64, low: UInt64)
+        let revision: UInt32
+        let end: UInt64
+        let refreshTimes: (due: UInt64, late: UInt64)
+        /// Nil for a cookie that only refers to what the cluster keeps.
+        let client: ProvenClient?
+        let isAllowed: Bool
+
+        init(_ session: SignInSession, text: [UInt8], host: String, rules: Route.OpenID) {
+            (self.text, self.host, self.id, self.revision) = (text, host, session.id, session.revision)
+            (self.end, self.refreshTimes) = (session.end, session.refreshTimes)
+            let claims = Claims(json: session.claims)
+            self.client = claims.map { ProvenClient($0.fields(for: rules), fallback: $0.name) }
+            self.isAllowed = claims?.meet(rules) == true
+        }
+    }
+
+    /// Bytes of sealed sessions that are remembered.
+    private static let knownSizeMax = 16 << 20
+    /// For how long a request waits for the refresh of tokens that have run out; then it goes on.
+    private static let refreshPatience = Duration.seconds(3)
+    private static let readers = SignInReaders(.browsers)
+
+    let rules: Route.OpenID
+    let steps: SignInSteps
+    /// Nil without `jwt`.
+    let tokens: TokenGate?
+    private let keeper: SessionKeeper
+    private let known = NIOLockedValueBox<(people: [UInt64: Person], size: Int)>(([:], 0))
+    private let salt = UInt64.random(in: .min ... .max)
+
+    init(_ rules: Route.OpenID, keeper: SessionKeeper, findings: ProofCache) throws {
+        (self.rules, self.keeper, self.steps) = (rules, keeper, SignInSteps(keeper))
+        self.tokens = try rules.tokens.map { try TokenGate($0, findings: findings, beside: rules) }
+    }
+
+    /// What is known of a request's sender; nil where its token decides.
+    func look(at request: RequestView, cookies: SignInCookies?, hasToken: @autoclosure () -> Bool) -> Authentication
+        .Finding?
+    {
+        let (host, now) = (SignInSteps.host(of: request), WallClock.milliseconds)
+        guard let text = cookies?[self.keeper.seal.mark], let shown = self.person(text, at: host),
+            let person = self.newest(shown, now: now)
+        else {
+            if hasToken() { return nil }
+            guard Self.readers.include(request) else { return .known(Self.stranger) }
+            let visit = SignInSteps.Visit(request, cookies: cookies)
+            return .awaited { await self.steps.begin(visit) }
+        }
+        guard now >= person.refreshTimes.due, !self.keeper.isSettled(person.id, revision: person.revision) else {
+            return .known(self.verdict(on: person, shown: shown, isBrowser: Self.readers.include(request)))
+        }
+        self.keeper.refresh(person.text, id: person.id, revision: person.revision, at: host)
+        let isBrowser = Self.readers.include(request)
+        guard now >= person.refreshTimes.late, self.keeper.table[SessionKeeper.Kind.pause.key(person.id)] == nil else {
+            return .known(self.verdict(on: person, shown: shown, isBrowser: isBrowser))
+        }
+        let visit = SignInSteps.Visit(request, cookies: cookies)
+        return .awaited {
+            await self.keeper.untilSettled(person.id, revision: person.revision, within: Self.refreshPatience)
+            if let next = self.newest(shown, now: WallClock.milliseconds) {
+                return self.verdict(on: next, shown: shown, isBrowser: isBrowser)
+            }
+            return isBrowser ? await self.steps.begin(visit) : Self.stranger
+        }
+    }
+
+    private static let stranger = Authentication.Verdict.refused(
+        cause: Authentication.noCredentials,
+        challenge: "Bearer"
+    )
+
+    /// `shown`: The same session as the request's cookie has it.
+    private func verdict(on person: Person, shown: Person, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
+    {
+        guard person.isAllowed, let client = person.client else {
+            let answer = isBrowser() ? self.steps.forbidden(person.client?.user ?? "") : .error(403)
+            return .answered(answer, cause: "the person is not among those of allow")
+        }
+        guard person.revision != shown.revision, let session = self.keeper.open(person.text, at: person.host) else {
+            return .admitted(client)
+        }
+        let cookie = self.steps.field(for: session, self.keeper.cookie(of: session, at: person.host).text)
+        return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
+    }
+
+    /// The session as the cluster has it now; nil for one that has ended, or of which nothing is kept any more.
+    private func newest(_ shown: Person, now: UInt64) -> Person? {
+        guard now < shown.end else { return nil }
+        guard let entry = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)],
+            entry.number > shown.revision || shown.client == nil
+        else { return shown.client == nil ? nil : shown }
+        return entry.number == SessionKeeper.ended ? nil : self.person(entry.content, at: shown.host)
+    }
+
+    private func person(_ text: [UInt8], at host: String) -> Person? {
+        // A sealed text begins with random bytes.
+        let hash = text.withUnsafeBytes { XXH64.hash(UnsafeRawBufferPointer(rebasing: $0.prefix(32)), seed: self.salt) }
+        if let known = self.known.withLockedValue({ $0.people[hash] }), known.host == host, areEqual(known.text, text) {
+            return known
+        }
+        guard let session = self.keeper.open(text, at: host) else { return nil }
+        let person = Person(session, text: text, host: host, rules: self.rules)
+        self.known.withLockedValue { known in
+            if known.size > Self.knownSizeMax { known = ([:], 0) }
+            known.people[hash] = person
+            known.size += text.count
+        }
+        return person
+    }
+}
+
+/// The gates of one listener: routes with the same rules share one.
+struct SignInGates: Sendable {
+    /// A client whose paths the listener answers, and for which hosts; nil for all.
+    private struct Site {
+        let steps: SignInSteps
+        var hosts: Set<Route.Host>?
+    }
+
+    private let all: SignIns
+    private var gates: [SignInGate] = []
+    private var sites: [Site] = []
+
+    /// Nil where no listener has `openid`.
+    init?(_ all: SignIns?) {
+        guard let all, all.isUsed else { return nil }
+        self.all = all
+    }
+
+    mutating func gate(_ rules: Route.OpenID, for hosts: [Route.Host], findings: ProofCache) throws -> SignInGate {
+        let known = self.gates.first { $0.rules == rules }
+        let gate = try known ?? SignInGate(rules, keeper: self.all.keeper(of: rules.client), findings: findings)
+        if known == nil { self.gates.append(gate) }
+        let index = self.sites.firstIndex { $0.steps.keeper === gate.steps.keeper } ?? self.sites.count
+        if index == self.sites.count { self.sites.append(Site(steps: gate.steps, hosts: [])) }
+        if hosts.isEmpty { self.sites[index].hosts = nil } else { self.sites[index].hosts?.formUnion(hosts) }
+        return gate
+    }
+
+    /// The clients at whose `callback` or `sign_out` a request is; other sites may have such paths of their own.
+    func steps(askedBy request: RequestView) -> [SignInSteps] {
+        var found: [SignInSteps] = []
+        for site in self.sites where site.steps.step(at: request.path) != nil {
+            let name = String(decoding: request.parser.request.host.slice(of: request.bytes), as: UTF8.self)
+                .lowercased()
+            let host = name.hasSuffix(".") ? String(name.dropLast()) : name
+            let patterns = host.indices.filter { host[$0] == "." }.map {
+                Route.Host.wildcard(suffix: String(host[$0...].dropFirst()))
+            }
+            if site.hosts?.isDisjoint(with: patterns + [.exact(host)]) != true { found.append(site.steps) }
+        }
+        return found
+    }
+}

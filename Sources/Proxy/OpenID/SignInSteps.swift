@@ -1,0 +1,291 @@
+import Access
+import ApusConfiguration
+import Base
+import Cryptography
+import HTTPWire
+import NIOCore
+import Routing
+import Sharing
+
+/// The answers by which a browser goes to the provider, comes back, and signs out.
+final class SignInSteps: Sendable {
+    enum Step { case callback, signOut }
+
+    /// What the steps need of a request, whose bytes are gone when the provider has answered.
+    struct Visit: Sendable {
+        private static let fields = (referer: RequestField("referer"), site: RequestField("sec-fetch-site"))
+
+        let host: String
+        /// Scheme and host.
+        let origin: String
+        /// Path and query of the page that the person is to come back to.
+        let target: String
+        let isOfOtherSite: Bool
+        let cookies: SignInCookies
+        let query: [String: String]
+
+        init(_ request: RequestView, cookies: SignInCookies?) {
+            func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
+            let head = request.parser.request
+            self.host = SignInSteps.host(of: request)
+            let origin = "\(request.client.scheme)://\(self.host)"
+            var target =
+                Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
+            // What a form has sent is lost, so the person comes back to the form.
+            let referer = Self.fields.referer.withFirst(in: request, text)
+            if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
+                target = Array(referer.utf8.dropFirst(origin.utf8.count))
+            }
+            let written = target.map { $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentText.escaped([$0]) }
+                .joined()
+            (self.origin, self.target, self.cookies) = (
+                origin, written.hasPrefix("/") ? written : "/", cookies ?? SignInCookies()
+            )
+            self.isOfOtherSite = ["cross-site", "same-site"].contains(Self.fields.site.withFirst(in: request, text))
+            let pairs = QueryPairs(head.query.slice(of: request.bytes))
+            self.query = ["code", "state", "iss", "error"].reduce(into: [:]) { $0[$1] = pairs.withFirst($1.utf8, text) }
+        }
+    }
+
+    /// Parameters of the callback that logs and traces do not get.
+    static let secretParameters: Set<[UInt8]> = Set(["code", "state", "session_state"].map { Array($0.utf8) })
+    /// Bytes of a target within `state`; a longer one waits in a cookie, since providers limit the length of their URLs.
+    private static let targetSizeMax = 600
+
+    let keeper: SessionKeeper
+    private let paths: (callback: [UInt8], signOut: [UInt8])
+
+    init(_ keeper: SessionKeeper) {
+        self.keeper = keeper
+        self.paths = (
+            Array("\(keeper.provider.client.path)/callback".utf8), Array("\(keeper.provider.client.path)/sign_out".utf8)
+        )
+    }
+
+    /// The host that cookies are bound to.
+    static func host(of request: RequestView) -> String {
+        String(decoding: request.askedHost, as: UTF8.self).lowercased()
+    }
+
+    func step(at path: UnsafeRawBufferPointer) -> Step? {
+        if path.count == self.paths.callback.count, path.elementsEqual(self.paths.callback) { return .callback }
+        return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
+    }
+
+    /// Answers a request for a step of one of these clients.
+    static func answer(_ step: Step, _ visit: Visit, by clients: [SignInSteps]) async -> Authentication.Verdict {
+        for steps in clients {
+            if step == .callback, let attempt = steps.attempt(of: visit) { return await steps.complete(attempt, visit) }
+            if step == .signOut, visit.cookies[steps.keeper.seal.mark] != nil { return await steps.signOut(visit) }
+        }
+        if step == .signOut { return .answered(self.signedOut(cookies: []), cause: "nobody was signed in") }
+        let advice = "It was begun in another browser, or this one keeps no cookies. They need https."
+        return self.failure(
+            400,
+            "This sign-in cannot go on",
+            advice,
+            again: "/",
+            cause: "the state is not this browser's"
+        )
+    }
+
+    // MARK: To the provider
+
+    /// Leads a browser to the provider.
+    ///
+    /// `state` can be opened only with a random cookie of that browser. Tabs share it, but for those that begin at one moment.
+    func begin(_ visit: Visit) async -> Authentication.Verdict {
+        let facts: ProviderFacts
+        do throws(SignInFault) { facts = try await self.keeper.provider.presentFacts() } catch {
+            return Self.failure(error, again: visit.target)
+        }
+        var random = SystemRandomNumberGenerator()
+        let known = visit.cookies.names(after: "tab-").first {
+            $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isURLDigit)
+        }
+        let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
+        let seconds = SignInAttempt.lifetime / 1_000
+        var cookies = [SignInCookies.field("tab-\(browser)", Array("1".utf8), seconds: seconds)]
+        var attempt = SignInAttempt(target: visit.target, now: WallClock.milliseconds, using: &random)
+        if visit.target.utf8.count > Self.targetSizeMax {
+            let page = Base64.encode(Array(visit.target.utf8), as: .url)
+            if page.count <= SignInSession.cookieSizeMax {
+                cookies.append(SignInCookies.field("page", page, seconds: seconds))
+            }
+            let path = visit.target.prefix { $0 != "?" }
+            attempt.target = "\(path.utf8.count > Self.targetSizeMax ? "/" : path) \(Self.mark(of: page))"
+        }
+        let state = self.keeper.seal.seal(attempt, context: "state \(visit.host) \(browser)", using: &random)
+        let url = facts.signInURL(
+            attempt,
+            state: String(decoding: state, as: UTF8.self),
+            callback: self.callback(for: visit)
+        )
+        return .answered(Self.redirect(to: url, cookies: cookies), cause: Authentication.noCredentials)
+    }
+
+    private static func mark(of page: [UInt8]) -> String {
+        Base64.text(of: Array(SHA256.hash(page).prefix(18)), as: .url)
+    }
+
+    private func callback(for visit: Visit) -> String {
+        visit.origin + String(decoding: self.paths.callback, as: UTF8.self)
+    }
+
+    // MARK: Back from it
+
+    private func attempt(of visit: Visit) -> SignInAttempt? {
+        guard let state = visit.query["state"].map({ Array($0.utf8) }) else { return nil }
+        return visit.cookies.names(after: "tab-").lazy.compactMap {
+            self.keeper.seal.open(SignInAttempt.self, state, context: "state \(visit.host) \($0)")
+        }.first
+    }
+
+    private func complete(_ attempt: SignInAttempt, _ visit: Visit) async -> Authentication.Verdict {
+        let parts = attempt.target.split(separator: " ")
+        var (target, cookies) = (String(parts.first ?? "/"), [FieldLine]())
+        if parts.count == 2, let page = visit.cookies["page"], Self.mark(of: page) == parts[1],
+            let bytes = Base64.decode(page, as: .url)
+        {
+            (target, cookies) = (String(decoding: bytes, as: UTF8.self), [SignInCookies.field("page", [], seconds: 0)])
+        }
+        // The code is not used: who is signed in gets the page, and anybody else a new sign-in.
+        guard WallClock.milliseconds < attempt.began + SignInAttempt.lifetime, !self.keeper.isUsed(attempt) else {
+            return .answered(
+                Self.redirect(to: visit.origin + target, cookies: cookies),
+                cause: "the state is old or used"
+            )
+        }
+        do throws(SignInFault) {
+            guard try await self.keeper.provider.facts().isSender(visit.query["iss"]) else {
+                throw .refused("the answer is of another issuer")
+            }
+            guard visit.query["error"] == nil, let code = visit.query["code"] else {
+                let code = SignInFault.code(visit.query["error"] ?? "no_code")
+                let isAway = code == "server_error" || code == "temporarily_unavailable"
+                throw isAway ? .unavailable("the provider says \(code)") : .refused("the provider says \(code)")
+            }
+            let (session, cookie) = try await self.keeper.begin(
+                attempt,
+                code: code,
+                callback: self.callback(for: visit),
+                at: visit.host
+            )
+            return .answered(
+                Self.redirect(to: visit.origin + target, cookies: cookies + [self.field(for: session, cookie)]),
+                cause: "signed in"
+            )
+        } catch {
+            return Self.failure(error, again: target)
+        }
+    }
+
+    /// The field that sets a session's cookie.
+    func field(for session: SignInSession, _ text: [UInt8]) -> FieldLine {
+        SignInCookies.field(
+            self.keeper.seal.mark,
+            text,
+            seconds: (session.end - min(session.end, WallClock.milliseconds)) / 1_000 + 1
+        )
+    }
+
+    // MARK: Leaving
+
+    private func signOut(_ visit: Visit) async -> Authentication.Verdict {
+        guard !visit.isOfOtherSite else {
+            let page = Self.page(
+                200,
+                "Sign out?",
+                "A page of another site has sent you here.",
+                link: ("Sign out", self.signOutPath)
+            )
+            return .answered(page, cause: "another site asks to sign out")
+        }
+        let cookies = [SignInCookies.field(self.keeper.seal.mark, [], seconds: 0)]
+        guard let shown = visit.cookies[self.keeper.seal.mark].flatMap({ self.keeper.open($0, at: visit.host) }) else {
+            return .answered(Self.signedOut(cookies: cookies), cause: "nobody was signed in")
+        }
+        let kept = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)].flatMap {
+            self.keeper.open($0.content, at: visit.host)
+        }
+        let (session, provider) = (kept ?? shown, self.keeper.provider)
+        await self.keeper.end(session)
+        let facts = try? await provider.presentFacts()
+        if facts != nil { await provider.revoke(session.refreshToken) }
+        guard let url = facts?.signOutURL(idToken: session.idToken) ?? provider.client.signedOut else {
+            return .answered(Self.signedOut(cookies: cookies), cause: "signed out")
+        }
+        return .answered(Self.redirect(to: url, cookies: cookies), cause: "signed out")
+    }
+
+    private var signOutPath: String { String(decoding: self.paths.signOut, as: UTF8.self) }
+
+    // MARK: Answers
+
+    func forbidden(_ user: String) -> RouteAnswer {
+        let advice = "You are signed in as \(user). If you should be able to, ask whoever runs this site."
+        return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
+    }
+
+    private static func signedOut(cookies: [FieldLine]) -> RouteAnswer {
+        let advice = "The service that signed you in may still know you."
+        return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
+    }
+
+    private static func failure(_ fault: SignInFault, again target: String) -> Authentication.Verdict {
+        guard case .unavailable = fault else {
+            return self.failure(
+                403,
+                "You are not signed in",
+                "The sign-in was refused.",
+                again: target,
+                cause: fault.text
+            )
+        }
+        let advice = "The service that signs you in does not answer. Please try again in a few minutes."
+        return self.failure(503, "Signing in is not possible right now", advice, again: target, cause: fault.text)
+    }
+
+    private static func failure(_ status: Int, _ title: String, _ advice: String, again target: String, cause: String)
+        -> Authentication.Verdict
+    {
+        // A path that begins with two slashes would be another host.
+        .answered(self.page(status, title, advice, link: ("Try again", "/." + target)), cause: cause)
+    }
+
+    private static func page(
+        _ status: Int,
+        _ title: String,
+        _ advice: String,
+        link: (text: String, target: String),
+        cookies: [FieldLine] = []
+    ) -> RouteAnswer {
+        let facts = ErrorFacts(
+            status: status,
+            phrase: "\(StatusPhrase.of(status))",
+            reason: "",
+            time: WallClock.now.timestamp + "Z",
+            requestID: ""
+        )
+        let type: FieldLine = ("Content-Type", Array("text/html; charset=utf-8".utf8))
+        return self.answer(
+            status,
+            cookies + [type],
+            body: UsualPage.page(facts, title: title, advice: advice, link: link)
+        )
+    }
+
+    /// 303, so that no browser sends a form's content again (RFC 9700 section 4.12).
+    private static func redirect(to url: String, cookies: [FieldLine]) -> RouteAnswer {
+        self.answer(303, cookies + [("Location", Array(url.utf8))], body: "")
+    }
+
+    private static func answer(_ status: Int, _ fields: [FieldLine], body: String) -> RouteAnswer {
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\n")
+        for field in fields { head.write(field) }
+        head.writeString(
+            "Cache-Control: no-store\r\nReferrer-Policy: no-referrer\r\nContent-Length: \(body.utf8.count)\r\n"
+        )
+        return RouteAnswer(status: status, head: head, body: ByteBuffer(string: body))
+    }
+}
