@@ -4,7 +4,7 @@ import PackageDescription
 /// The page that a node shows in a browser, which becomes a part of the program.
 let pageFiles = [
     "page.html", "page.css", "page.svg", "page.js", "parts.js", "charts.js", "pools.js", "side.js", "dialog.js",
-    "notices.js", "clients.js",
+    "notices.js", "clients.js", "rollout.js",
 ]
 
 /// The C libraries that Apus uses: the module, the library's name for pkg-config, and Debian's package with its headers.
@@ -72,6 +72,7 @@ let package = Package(
         .target(name: "Tracing", dependencies: ["Base"]),
         .target(name: "Statistics", dependencies: ["Base"]),
         .target(name: "Sharing", dependencies: ["Base", "Statistics"]),
+        .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),
         .target(name: "Page", resources: pageFiles.map { .embedInCode("Files/\($0)") }),
         .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
         .target(
@@ -143,7 +144,7 @@ let package = Package(
         .target(
             name: "Control",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "CVersion", "HTTPWire", "Page", "Statistics", "Systemd"],
+                ["ApusConfiguration", "Base", "CVersion", "HTTPWire", "Page", "Rollouts", "Statistics", "Systemd"],
                 and: nio + nioHTTP + logging + lifecycle
             )
         ),
@@ -153,7 +154,7 @@ let package = Package(
                 [
                     "ApusConfiguration", "Backends", "Base", "Certificates", "Cluster", "Control", "Cryptography",
                     "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPWire", "Kubernetes", "Logs", "Proxy",
-                    "Routing",
+                    "Rollouts", "Routing",
                     "Sharing", "Statistics", "Systemd",
                 ],
                 and: nio + logging + lifecycle
@@ -172,7 +173,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "Access", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
-                    "Node",
+                    "Node", "Rollouts",
                     "Statistics", "Terminal",
                 ],
                 and: nio + logging + arguments
@@ -200,6 +201,7 @@ let package = Package(
         .testTarget(name: "TracingTests", dependencies: ["TestSupport", "Tracing"]),
         .testTarget(name: "StatisticsTests", dependencies: ["Base", "Statistics"]),
         .testTarget(name: "SharingTests", dependencies: ["Base", "Sharing", "Statistics"]),
+        .testTarget(name: "RolloutsTests", dependencies: ["ApusConfiguration", "Base", "Rollouts", "Statistics"]),
         .testTarget(name: "CryptographyTests", dependencies: ["Cryptography", "TestSupport"]),
         .testTarget(
             name: "AccessTests",
@@ -210,7 +212,10 @@ let package = Package(
             dependencies: ["Base", "Gossip", "TestSupport"],
             exclude: ["Sealing/Fixtures"]
         ),
-        .testTarget(name: "ConfigurationTests", dependencies: ["ApusConfiguration", "Base", "TestSupport"]),
+        .testTarget(
+            name: "ConfigurationTests",
+            dependencies: ["ApusConfiguration", "Base", "TestSupport", "Rollouts"]
+        ),
         .testTarget(name: "FilesTests", dependencies: ["ApusConfiguration", "Base", "Files", "HTTPWire"]),
         .testTarget(name: "KubernetesTests", dependencies: ["ApusConfiguration", "Base", "Kubernetes"]),
         .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),

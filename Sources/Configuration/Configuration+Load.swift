@@ -42,6 +42,7 @@ extension Configuration {
     ///   - file: Path of the file, for errors and for what is named relative to it.
     ///   - surroundings: Gives access to included files, to environment variables and to texts in files.
     ///   - host: The instances among which the configuration is to work.
+    ///   - shared: What the cluster adds to the file; nil for nothing.
     ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid.
     ///   - checkFile: Gives what is wrong with a file that the configuration names.
     ///   - warn: Is called for each thing that should be corrected but does not keep the configuration from being used.
@@ -52,13 +53,14 @@ extension Configuration {
         file: String,
         surroundings: any Surroundings = NoSurroundings(),
         host: SharedHost = SharedHost(),
+        shared: SharedPart? = nil,
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
         warn: (ConfigurationError) -> Void = { _ in }
     ) throws(ConfigurationErrors) -> Configuration {
         let report = FaultReport(file: file, host: host)
         var inclusion = Inclusion(report: report, surroundings: surroundings)
-        let configuration = inclusion.tree(of: bytes, named: file).flatMap { root in
+        let configuration = inclusion.tree(of: bytes, named: file, sharing: shared).flatMap { root in
             Configuration.read(Field(value: root.value, location: root.location, path: "", report: report))
         }
         report.check(regex: checkRegex, file: checkFile)

@@ -7,7 +7,7 @@ package struct Configuration: Sendable, Equatable {
     package var node: NodeSettings
     /// How this node finds the others; nil for a single node, when the file has no `cluster` section.
     package var cluster: Cluster?
-    /// Listeners in the file's order; never empty, no two with one address (but for port 0).
+    /// Listeners in the file's order; empty only before a first rollout, and no two with one address (but for port 0).
     package var listeners: [Listener]
     /// Pools in the file's order; never empty.
     package var pools: [Pool]
@@ -36,6 +36,8 @@ package struct Configuration: Sendable, Equatable {
     package var kubernetes: KubernetesSource?
     /// Tables that values of requests are looked up in, in the file's order; default none.
     package var maps: [ValueMap] = []
+    /// Nil, the default, where the host takes nothing from rollouts.
+    package var rollouts: Rollouts?
 
     package struct Health: Sendable, Equatable {
         /// `FileDescriptorName=` of a socket unit, shared by the instances of a host: its answer is the host's.

@@ -54,6 +54,7 @@ package struct ControlSources: Sendable {
     /// Nil at a node that has no such routes.
     package var bans: (any BanDesk)?
     package var requests: (any RequestDesk)?
+    package var rollouts: (any RolloutDesk)?
 
     /// Gathers the functions; commands that none is given for are refused.
     package init(

@@ -14,15 +14,14 @@ extension Node {
     /// The functions by which the endpoints get reports and carry out commands.
     static func sources(
         _ part: ClusterPart,
-        proxy: ProxyServer,
-        discovery: Discovery,
-        readiness: Readiness,
-        observer: Observer,
-        decisions: ClusterService,
-        reload: Reload,
-        certificates: CertificateKeeper,
-        cluster: ClusterService?
+        _ parts: NodeParts,
+        _ discovery: Discovery,
+        _ observer: Observer,
+        _ certificates: CertificateKeeper,
+        decisions: ClusterService
     ) -> ControlSources {
+        let (proxy, reload, readiness) = (parts.proxy, parts.reload, parts.readiness)
+        let cluster = part.configuration.cluster == nil ? nil : decisions
         let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
         let listed = ListedBackends(cluster: decisions, discovery: discovery, reload: reload)
         let desk = DecisionDesk(cluster: decisions, discovery: discovery)

@@ -46,6 +46,7 @@ package final class Node: Sendable {
     ///   - lookup: Finds what names of backends stand for; nil for the configured name servers and the system.
     ///   - first: What containers add to the configuration at first, as ``firstContainers(for:of:)`` finds it.
     ///   - containers: Tells what they add from then on.
+    ///   - shared: Knows the part that rollouts bring; nil for a node that takes none.
     ///   - load: Reads the configuration anew for a reload.
     /// - Throws: What is wrong with an inherited socket, with certificates or keys.
     package init(
@@ -55,6 +56,7 @@ package final class Node: Sendable {
         lookingUp lookup: (any NameLookup)? = nil,
         adding first: SourceState? = nil,
         watching containers: @escaping ContainerSource = Node.noContainers,
+        sharing shared: SharedConfiguration? = nil,
         reading load: @escaping @Sendable () throws(BadConfiguration) -> Configuration = Node.noFile
     ) throws {
         self.name = Self.name(configuration.node.name, instance: instance)
@@ -100,18 +102,16 @@ package final class Node: Sendable {
         ) { try operators.readTokens(after: cluster?.readKeysToUse()) }
         self.containers = ContainerService(source: containers, reload: self.reload)
         self.ingresses = IngressService(part, reload: self.reload, discovery: discovery, cluster: cluster)
-        self.common = CommonWork(part, proxy: proxy, reload: self.reload, lists: lists)
-        let own = Self.sources(
-            part,
+        let check = shared.map { HostCheck(load: $0.load, inherited: inherited, lookup: lookup) }
+        let parts = NodeParts(
+            configuration: shared,
+            check: check,
             proxy: proxy,
-            discovery: discovery,
-            readiness: readiness,
-            observer: observer,
-            decisions: self.cluster,
             reload: self.reload,
-            certificates: self.certificates,
-            cluster: cluster
+            readiness: readiness
         )
+        self.common = CommonWork(part, parts, lists: lists)
+        let own = Self.sources(part, parts, discovery, observer, self.certificates, decisions: self.cluster)
         let sources = self.common.extend(own)
         (self.admin, self.metrics) = operators.servers(sources, controlGroup, logger)
         self.health = try Self.healthServer(configuration.health, inherited, readiness, sources, controlGroup, logger)
@@ -295,7 +295,7 @@ package final class Node: Sendable {
         }
     }
 
-    private static func name(_ configured: String?, instance: Int?) -> String {
+    static func name(_ configured: String?, instance: Int?) -> String {
         let name = configured ?? self.hostName()
         return instance.map { "\(name)-\($0)" } ?? name
     }

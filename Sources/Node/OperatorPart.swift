@@ -10,6 +10,7 @@ struct OperatorPart {
     private let instance: Int?
     /// nil if no token is needed.
     private let tokens: AdminTokens?
+    private let rolloutTokens: AdminTokens?
 
     /// Reads the tokens, and throws what is wrong with their file.
     ///
@@ -18,14 +19,16 @@ struct OperatorPart {
         self.configuration = configuration
         self.instance = instance
         self.tokens = try configuration.adminAccess.tokenFile.map { try AdminTokens(path: $0) }
+        self.rolloutTokens = try configuration.rollouts?.tokenFile.map { try AdminTokens(path: $0) }
     }
 
     /// Reads the tokens anew; the returned function calls `use`, and then puts them in force.
     func readTokens(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
-        let useTokens = try self.tokens?.readAnew()
+        let (useTokens, useRolloutTokens) = (try self.tokens?.readAnew(), try self.rolloutTokens?.readAnew())
         return {
             use?()
             useTokens?()
+            useRolloutTokens?()
         }
     }
 
@@ -46,6 +49,7 @@ struct OperatorPart {
             endpoint: endpoint.forInstance(self.instance),
             access: access,
             tokens: self.tokens,
+            rolloutTokens: self.rolloutTokens,
             sources: sources,
             group: group,
             logger: logger

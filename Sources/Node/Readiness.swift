@@ -31,6 +31,8 @@ final class Readiness: Sendable {
         var pendingNames: [String]?
         /// Names whose last order failed.
         var failingNames: [String] = []
+        /// Whether the node has once served what rollouts say; nil where its host takes none.
+        var shared: ReadinessReport.Check?
         /// When the listeners were bound; nil before.
         var bound: ContinuousClock.Instant?
         var heartbeat = ContinuousClock.now
@@ -80,6 +82,11 @@ final class Readiness: Sendable {
     /// These names have no certificate yet, nil where none are ordered; and the last order of those has failed.
     func certificatesPending(_ names: [String]?, failing: [String]) {
         self.state.withLockedValue { ($0.pendingNames, $0.failingNames) = (names, failing) }
+    }
+
+    /// The node serves what rollouts say, or does not; once it has, it stays ready with what it has.
+    func sharedConfiguration(isServed: Bool, _ detail: String) {
+        self.state.withLockedValue { $0.shared = .init(ok: isServed || $0.shared?.ok == true, detail: detail) }
     }
 
     /// All listeners are bound; nobody accepts yet.
@@ -159,6 +166,7 @@ final class Readiness: Sendable {
         }
         // It has no deadline: a node without routes would answer 404, which no front takes for a failure.
         checks["kubernetes"] = self.ingresses.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
+        checks["rollout"] = state.shared
         if self.joinTimeout != nil {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
             checks["cluster"] = .init(

@@ -192,6 +192,7 @@ final class Reload: Sendable {
         if old.admin != new.admin || old.adminAccess != new.adminAccess { keys.append("admin") }
         if old.metrics != new.metrics { keys.append("metrics") }
         if old.kubernetes != new.kubernetes { keys.append("kubernetes") }
+        if old.rollouts != new.rollouts { keys.append("rollout") }
         return keys
     }
 }

@@ -19,6 +19,7 @@ package struct EmbeddedFile: Sendable {
             EmbeddedFile(name: "side.js", bytes: PackageResources.side_js),
             EmbeddedFile(name: "dialog.js", bytes: PackageResources.dialog_js),
             EmbeddedFile(name: "clients.js", bytes: PackageResources.clients_js),
+            EmbeddedFile(name: "rollout.js", bytes: PackageResources.rollout_js),
         ]
     }
 }

@@ -11,7 +11,7 @@ struct Apus: AsyncParsableCommand {
             RunCommand.self, CheckCommand.self, StatusCommand.self, MembersCommand.self, PoolsCommand.self,
             DrainCommand.self, UndrainCommand.self, WeightCommand.self, BackendsCommand.self, DecisionsCommand.self,
             CertificatesCommand.self, NodeCommand.self, ReloadCommand.self, PageCommand.self, TopCommand.self,
-            TailCommand.self, BanCommand.self, UnbanCommand.self, BansCommand.self,
+            RolloutCommand.self, TailCommand.self, BanCommand.self, UnbanCommand.self, BansCommand.self,
             KeygenCommand.self, PasswdCommand.self, ImportCommand.self, PreparePodCommand.self, DemoCommand.self,
             VersionCommand.self, DemoBackendCommand.self, DemoLoadCommand.self, DemoNodeCommand.self,
         ]

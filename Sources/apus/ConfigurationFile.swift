@@ -47,6 +47,7 @@ struct ConfigurationFile: ParsableArguments {
         path: String,
         isStrict: Bool = false,
         on shared: SharedHost = SharedHost(),
+        adding part: SharedPart? = nil,
         warn: (String) -> Void
     ) throws(BadConfiguration) -> Configuration {
         let host = HostSurroundings()
@@ -68,6 +69,7 @@ struct ConfigurationFile: ParsableArguments {
                 file: path,
                 surroundings: host,
                 host: shared,
+                shared: part,
                 checkRegex: Node.validateRegularExpression,
                 checkFile: { Node.validateFile($0, isStrict: isStrict) },
                 warn: { warn($0.description) }

@@ -4,9 +4,11 @@ import Glibc
 
 /// What this host has for a configuration: its files, and the environment of the process.
 struct HostSurroundings: Surroundings {
+    var sizeMax = Configuration.fileSizeLimit
+
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
         do throws(FileFailure) {
-            return try NamedFile(path: path, sizeMax: Configuration.fileSizeLimit).bytes
+            return try NamedFile(path: path, sizeMax: sizeMax).bytes
         } catch {
             throw error == .directory ? .directory : .failure(error.text)
         }

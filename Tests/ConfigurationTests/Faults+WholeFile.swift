@@ -12,7 +12,7 @@ extension ErrorTextTests {
             "8:1",
             """
             whatever: unknown key; known keys are node, cluster, listeners, pools, health, admin, metrics, drain, log, \
-            resolver, certificates, traces, maps, docker, kubernetes, include
+            resolver, certificates, traces, maps, docker, kubernetes, rollout, include
             """
         ),
         Fault(

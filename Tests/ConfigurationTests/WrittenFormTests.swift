@@ -109,7 +109,7 @@ import Testing
                 "apus.yaml:3:7: error: pools: must be a mapping of pools, got nothing; "
                     + "name at least one, indented below the key",
                 "apus.yaml:4:1: error: api: unknown key; known keys are node, cluster, listeners, pools, health, admin, "
-                    + "metrics, drain, log, resolver, certificates, traces, maps, docker, kubernetes, include",
+                    + "metrics, drain, log, resolver, certificates, traces, maps, docker, kubernetes, rollout, include",
             ]
         )
     }

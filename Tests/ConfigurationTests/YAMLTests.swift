@@ -232,7 +232,7 @@ import Testing
             "5\n",
             "1:1",
             "must be a mapping with the keys node, cluster, listeners, pools, health, admin, metrics, drain, log, resolver, "
-                + "certificates, traces, maps, docker, kubernetes, include, got 5"
+                + "certificates, traces, maps, docker, kubernetes, rollout, include, got 5"
         ),
     ]
 }

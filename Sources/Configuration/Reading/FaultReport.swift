@@ -31,6 +31,8 @@ final class FaultReport {
     var maps: [String] = []
     /// By the name of a listener, who adds routes to it besides the file.
     var openListeners: [String: Set<PartSource>] = [:]
+    /// The part that all hosts have in common, whose files are this source and all later ones.
+    private(set) var shared: (part: SharedPart, firstSource: Int)?
     private var hints = 0
 
     /// A report without errors.
@@ -54,6 +56,9 @@ final class FaultReport {
         sources.append(Source(name: name, text: ""))
         return sources.count - 1
     }
+
+    /// All files that are added from now on belong to a shared part.
+    func begin(_ part: SharedPart) { shared = (part, sources.count) }
 
     /// Stores the text of a file, which may explain its errors.
     func setText(_ text: String, of source: Int) {
@@ -105,6 +110,12 @@ final class FaultReport {
     func expect(file: ConfiguredFile, at field: Field) {
         if isOfPart, file.path != nil {
             field.refuseInPart()
+            return
+        }
+        // Not every key reads its path by `absolutePath`.
+        if let part = field.sharedPart, let path = file.path, !part.places.values.contains(path),
+            field.hostPath(path, in: part) == nil
+        {
             return
         }
         files.append((file, field.path, field.location))

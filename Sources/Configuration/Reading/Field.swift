@@ -64,14 +64,15 @@ struct Field {
     }
 
     /// The absolute path of something, without a final `/`.
-    func absolutePath(of what: String) -> String? {
-        let expected = "the absolute path of \(what)"
+    func absolutePath(of what: String, or other: String? = nil) -> String? {
+        let expected = (other.map { "\($0), or " } ?? "") + "the absolute path of \(what)"
         guard let path = text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/"), !path.hasSuffix("/"), Names.isPrintable(path) else {
+        guard path.hasPrefix("/") || sharedPart != nil, !path.hasSuffix("/"), Names.isPrintable(path) else {
             failExpecting(expected)
             return nil
         }
-        return path
+        guard let sharedPart else { return path }
+        return hostPath(path, in: sharedPart)
     }
 
     func integer(in range: ClosedRange<Int>) -> Int? {

@@ -6,9 +6,11 @@ struct Inclusion {
     static let fileLimit = 1_000
     /// Sections whose entries may stand in several files.
     private static let sharedSections: Set<String> = ["listeners", "pools"]
+    /// Further ones whose entries may stand in the host's own files and in a shared part.
+    private static let splitSections: Set<String> = ["maps", "certificates"]
 
     private let report: FaultReport
-    private let surroundings: any Surroundings
+    private var surroundings: any Surroundings
     /// Where the configuration names each file that was read, by the file's identity.
     private var places: [String: SourceLocation] = [:]
     /// Files that remain to be read, the next one last.
@@ -34,13 +36,25 @@ struct Inclusion {
     }
 
     /// The tree of a file with all that it includes; nil, after a report, when one of them cannot be read.
-    mutating func tree(of bytes: [UInt8], named path: String) -> Tree? {
+    mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedPart? = nil) -> Tree? {
         places[surroundings.identity(of: path)] = SourceLocation(line: 1, column: 1)
         guard var root = part(bytes, source: 0, path: path) else { return nil }
         // A root that is no mapping is reported by the reader of the tree.
         guard case .mapping(let entries) = root.value else { return root }
         take(entries, of: path)
         while let next = waiting.popLast() { read(next) }
+        if let shared {
+            report.begin(shared)
+            surroundings = SharedSurroundings(part: shared, host: surroundings)
+            let place = indices["rollout"].map { sections[$0].keyLocation } ?? root.location
+            waiting = [
+                Named(
+                    path: shared.name,
+                    field: Field(value: .invalid, location: place, path: "rollout", report: report)
+                )
+            ]
+            while let next = waiting.popLast() { read(next) }
+        }
         root.value = .mapping(sections)
         return isWhole ? root : nil
     }
@@ -115,7 +129,7 @@ struct Inclusion {
     /// Takes over the sections of a file, and notes what it includes.
     private mutating func take(_ entries: [Tree.Entry], of path: String) {
         // Keys with x- hold values that others refer to (`*name`), and mean nothing by themselves.
-        for entry in entries where !entry.key.hasPrefix("x-") {
+        for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
             if entry.key == "include" {
                 waiting += files(of: entry, in: Self.directory(of: path)).reversed()
             } else if let index = indices[entry.key] {
@@ -123,16 +137,39 @@ struct Inclusion {
             } else {
                 indices[entry.key] = sections.count
                 sections.append(entry)
-                if Self.sharedSections.contains(entry.key), case .mapping(let named) = entry.tree.value {
+                if Self.sharedSections.union(Self.splitSections).contains(entry.key),
+                    case .mapping(let named) = entry.tree.value
+                {
                     for one in named { owners["\(entry.key).\(one.key)"] = one.keyLocation }
                 }
             }
         }
     }
 
+    /// Reports what a shared part has, and only the host's own files may have.
+    private func isAllowed(_ entry: Tree.Entry) -> Bool {
+        guard report.shared != nil else { return true }
+        let field = Field(
+            value: entry.tree.value,
+            location: entry.keyLocation,
+            path: Shown.line(entry.key),
+            report: report
+        )
+        guard SharedPart.sections.contains(entry.key) else {
+            field.fail(
+                "a shared configuration has \(SharedPart.sections.joined(separator: ", ")) alone; the rest belongs into each host's own file"
+            )
+            return false
+        }
+        guard entry.key == "certificates", let dns = field.entry("dns") else { return true }
+        dns.fail("has programs or keys of the host; move it into each host's own file")
+        return false
+    }
+
     /// Adds the entries of a section that another file has, too.
     private mutating func join(_ entry: Tree.Entry, with index: Int) {
-        guard Self.sharedSections.contains(entry.key), case .mapping(let more) = entry.tree.value,
+        let isSplit = report.shared != nil && Self.splitSections.contains(entry.key)
+        guard Self.sharedSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
             case .mapping(let present) = sections[index].tree.value
         else {
             let place = report.text(of: sections[index].keyLocation)

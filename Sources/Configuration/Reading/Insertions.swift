@@ -59,6 +59,13 @@ struct Insertions {
         else { return nil }
         guard let value = surroundings.variable(name) else {
             guard written.utf8.count > name.utf8.count else {
+                let isHidden = surroundings is SharedSurroundings && !name.hasPrefix(SharedPart.variablePrefix)
+                if isHidden {
+                    throw Problem(
+                        message:
+                            "a shared configuration reads variables that begin with \(SharedPart.variablePrefix) alone; rename it"
+                    )
+                }
                 let remedy = "set it, or write ${env:\(Shown.line(name))|VALUE} with a value for that case"
                 throw Problem(message: "the environment has no \(Shown.line(name)); \(remedy)")
             }

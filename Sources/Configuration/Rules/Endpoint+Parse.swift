@@ -128,6 +128,9 @@ extension Field {
         do throws(AddressProblem) {
             let endpoint = try Endpoint(text, for: use)
             if case .unix = endpoint { refuseInPart() }
+            if case .unix(let path) = endpoint, let sharedPart {
+                return hostPath(path, in: sharedPart).map(Endpoint.unix)
+            }
             return endpoint
         } catch {
             failExpecting(use.form, remedy: error.remedy)

@@ -231,7 +231,9 @@ extension Configuration {
     ) {
         let automatic = listeners.filter(\.listener.ordersCertificates)
         guard let first = automatic.first else {
-            section.field("certificates")?.warn("no listener has tls: auto, so that none are ordered")
+            if !section.awaitsRollout {
+                section.field("certificates")?.warn("no listener has tls: auto, so that none are ordered")
+            }
             return
         }
         let field = AddressClaims.written("tls", of: first.field) ?? first.field

@@ -3,15 +3,15 @@ extension Configuration {
     private static let listenerLimit = 256
     /// Pools a node may have.
     static let poolLimit = 4_096
+    /// Those of a file's root; included files are part of the tree when it is read.
+    private static let sections = [
+        "node", "cluster", "listeners", "pools", "health", "admin", "metrics", "drain", "log", "resolver",
+        "certificates", "traces", "maps", "docker", "kubernetes", "rollout", "include",
+    ]
 
     /// Reads the whole file; nil when its root is no mapping.
     static func read(_ root: Field) -> Configuration? {
-        // Included files are part of the tree already.
-        let keys = [
-            "node", "cluster", "listeners", "pools", "health", "admin", "metrics", "drain", "log", "resolver",
-            "certificates", "traces", "maps", "docker", "kubernetes", "include",
-        ]
-        guard let section = Section(root, keys: keys) else { return nil }
+        guard let section = Section(root, keys: sections) else { return nil }
         root.report.maps = section.field("maps")?.names ?? []
         root.report.openListeners = PartSource.openListeners(in: section)
         var pools = readPools(section)
@@ -68,7 +68,8 @@ extension Configuration {
             traces: traces,
             docker: section.readOptional("docker") { DockerSource.read($0, among: listeners.map(\.listener)) },
             kubernetes: section.readOptional("kubernetes") { .read($0, among: listeners.map(\.listener)) },
-            maps: maps
+            maps: maps,
+            rollouts: section.readOptional("rollout", Rollouts.read)
         )
     }
 
@@ -78,6 +79,7 @@ extension Configuration {
 
     /// Reports that pools are missing, unless no listener leads to any.
     private static func expectPools(_ section: Section, for listeners: [Listener]) {
+        if listeners.isEmpty, section.awaitsRollout { return }
         let open = section.field.report.openListeners
         if !listeners.isEmpty, listeners.allSatisfy({ $0.answersItself || open[$0.name] != nil && $0.routes.isEmpty }) {
             return
@@ -86,7 +88,8 @@ extension Configuration {
     }
 
     private static func readListeners(_ section: Section, pools: PoolNames) -> [(listener: Listener, field: Field)] {
-        let field = section.required("listeners", "name at least one listener and its address")
+        let purpose = "name at least one listener and its address"
+        let field = section.awaitsRollout ? section.field("listeners") : section.required("listeners", purpose)
         return (field?.named("listeners", limit: listenerLimit) ?? []).compactMap { entry in
             Listener.read(entry, pools: pools).map { ($0, entry.field) }
         }
@@ -99,6 +102,11 @@ extension Configuration {
         else { return nil }
         return address.endpoint(for: .listening).map { ($0, address) }
     }
+}
+
+extension Section {
+    /// Whether the file is read alone, though a shared part may add to it.
+    var awaitsRollout: Bool { field.report.shared == nil && field("rollout")?.isOff == false }
 }
 
 extension Configuration.Health {

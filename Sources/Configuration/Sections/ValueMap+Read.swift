@@ -96,10 +96,7 @@ extension ValueMap.Kind {
     /// Reads the entries of this kind, or the path of the file that has them.
     fileprivate func table(_ field: Field, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
         guard case .mapping = field.value else {
-            let expected = "a mapping of keys and values, or the absolute path of a file with them"
-            guard let path = field.text(expecting: expected) else { return nil }
-            guard path.hasPrefix("/"), !path.hasSuffix("/"), Names.isPrintable(path) else {
-                field.failExpecting(expected)
+            guard let path = field.absolutePath(of: "a file with them", or: "a mapping of keys and values") else {
                 return nil
             }
             field.report.expect(file: .map(path, self, ignoresCase: ignoresCase), at: field)

@@ -13,9 +13,17 @@ struct AdminAdmission: Sendable {
     private let access: Configuration.AdminAccess
     /// nil if no token is needed.
     private let tokens: AdminTokens?
+    /// Nil where no rollout is taken on TCP.
+    private let rolloutTokens: AdminTokens?
 
     /// The rules of one address; a Unix socket asks for no token.
-    init(at endpoint: Endpoint, access: Configuration.AdminAccess, tokens: AdminTokens?) {
+    init(
+        at endpoint: Endpoint,
+        access: Configuration.AdminAccess,
+        tokens: AdminTokens?,
+        rolloutTokens: AdminTokens? = nil
+    ) {
+        self.rolloutTokens = rolloutTokens
         isSocket = if case .unix = endpoint { true } else { false }
         self.access = access
         self.tokens = isSocket ? nil : tokens
@@ -35,6 +43,7 @@ struct AdminAdmission: Sendable {
         let isCommand = use == .command || use == .openCommand
         if isOfBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
         guard !isSocket else { return }
+        guard use != .rollout else { return try checkRollout(request) }
         if isCommand, let commandsRefused { throw Refusal(.forbidden, commandsRefused) }
         if let tokens {
             guard use == .probe || use == .page || tokens.admit(request.headers["Authorization"]) else {
@@ -47,6 +56,19 @@ struct AdminAdmission: Sendable {
                 "this \(isCommand ? "command" : "report") goes by a Unix socket or with a token: add a socket such as unix:/run/apus/admin.sock to "
                     + "admin.address, or set admin.token_file"
             )
+        }
+    }
+
+    private func checkRollout(_ request: ControlRequest) throws(RouteTable.Refusal) {
+        guard let rolloutTokens else {
+            throw Refusal(
+                .forbidden,
+                "rollouts go by a Unix socket, or with a token of their own: set rollout.token_file"
+            )
+        }
+        guard rolloutTokens.admit(request.headers["Authorization"]) else {
+            let message = "a token of this node's rollout.token_file is needed; apus takes it from --token-file"
+            throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
         }
     }
 

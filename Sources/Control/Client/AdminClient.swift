@@ -233,7 +233,7 @@ package struct AdminClient: Sendable {
         }
     }
 
-    private func invalid(_ reason: String) -> AdminClientError {
+    func invalid(_ reason: String) -> AdminClientError {
         .invalidAnswer(address: endpoint.text, reason: reason)
     }
 }

@@ -46,6 +46,8 @@ package struct Overview: Sendable, JSONRecord, TrafficDocument {
     /// Living members whose releases do not report numbers.
     package var older: [String] = []
     package var report = NodeReport()
+    /// Nil before the first rollout.
+    package var rollouts: RolloutsDocument?
     /// Why the client may send no commands; nil when it may.
     var commandsRefused: String?
     /// Set where the client may ask for requests, top lists and bans.
@@ -62,6 +64,7 @@ package struct Overview: Sendable, JSONRecord, TrafficDocument {
         try json.value("silent", &silent)
         try json.value("older", &older)
         try json.optional("commands_refused", &commandsRefused)
+        try json.optional("rollouts", &rollouts)
         try json.optional("shows_clients", &showsPeople)
         try json.value("traffic", &report.traffic)
         try json.value("pools", &report.pools)

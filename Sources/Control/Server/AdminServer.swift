@@ -18,6 +18,7 @@ package final class AdminServer: Service {
     ///   - endpoint: Where it listens, besides the other addresses in `access`.
     ///   - access: Who may use it.
     ///   - tokens: What clients on TCP need; nil for nothing.
+    ///   - rolloutTokens: What they need for rollouts; nil where they can make none.
     ///   - sources: Give its reports and carry out its commands.
     ///   - group: Where it runs.
     ///   - logger: For what operators can act on.
@@ -25,6 +26,7 @@ package final class AdminServer: Service {
         endpoint: Endpoint,
         access: Configuration.AdminAccess = .init(),
         tokens: AdminTokens? = nil,
+        rolloutTokens: AdminTokens? = nil,
         sources: ControlSources,
         group: any EventLoopGroup,
         logger: Logger
@@ -35,7 +37,7 @@ package final class AdminServer: Service {
                 name: "admin",
                 endpoint: endpoint,
                 routes: routes,
-                admission: AdminAdmission(at: endpoint, access: access, tokens: tokens),
+                admission: AdminAdmission(at: endpoint, access: access, tokens: tokens, rolloutTokens: rolloutTokens),
                 group: group,
                 logger: logger
             )

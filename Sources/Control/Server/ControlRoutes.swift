@@ -26,7 +26,7 @@ enum ControlRoutes {
         ]
         return probes(sources) + reports + OverviewRoutes.all(sources) + CommandRoutes.all(sources)
             + DecisionRoutes.all(sources) + (sources.bans.map(BanRoutes.all) ?? [])
-            + (sources.requests.map(RequestRoutes.all) ?? [])
+            + (sources.requests.map(RequestRoutes.all) ?? []) + (sources.rollouts.map(RolloutRoutes.all) ?? [])
     }
 
     static func metrics(_ sources: ControlSources) -> RouteTable.Entry {

@@ -31,6 +31,8 @@ struct RouteTable: Sendable {
         case personal
         /// Changes something, or makes other members work.
         case command
+        /// Shows or changes the shared configuration: by a Unix socket, or with a token for rollouts alone.
+        case rollout
         /// A command that needs no token on TCP where the node has none, as in releases that knew no tokens; new commands must
         /// not be of this kind.
         case openCommand

@@ -1,5 +1,6 @@
 import Control
 import Proxy
+import Rollouts
 import ServiceLifecycle
 
 /// What a node does together with the programs of the other members, apart from balancing.
@@ -8,8 +9,17 @@ struct CommonWork: Sendable {
     private let bans: BanService
     private let requests: RequestService
     private let sessions: SessionService
+    private let rollouts: RolloutService
 
-    init(_ part: Node.ClusterPart, proxy: ProxyServer, reload: Reload, lists: ListClient) {
+    init(_ part: Node.ClusterPart, _ parts: NodeParts, lists: ListClient) {
+        let (proxy, reload) = (parts.proxy, parts.reload)
+        let book = parts.configuration?.book ?? RolloutBook()
+        self.rollouts = RolloutService(
+            RolloutHost(part, parts),
+            book: book,
+            questions: part.questions,
+            logger: part.logger
+        )
         self.questions = part.questions
         self.bans = BanService(proxy.bans, part, client: lists) { reload.whole }
         self.requests = RequestService(of: proxy, questions: part.questions)
@@ -22,7 +32,7 @@ struct CommonWork: Sendable {
         await self.sessions.keeper.restore()
     }
 
-    var services: [any Service] { [self.bans, self.requests, self.sessions] }
+    var services: [any Service] { [self.bans, self.requests, self.sessions, self.rollouts] }
 
     func end() { self.questions.end() }
 
@@ -31,7 +41,24 @@ struct CommonWork: Sendable {
         var extended = sources
         extended.bans = self.bans
         extended.requests = self.requests
+        extended.rollouts = self.rollouts
+        extended.overview = { question in
+            async let rollouts = self.rollouts.summary()
+            var overview = await sources.overview(question)
+            overview?.rollouts = await rollouts
+            return overview
+        }
         extended.metrics = { await sources.metrics() + Metrics.families(of: self.bans) }
         return extended
     }
+}
+
+/// The parts of a node that its reports and commands work with.
+struct NodeParts: Sendable {
+    /// Both nil for a node that takes no rollouts.
+    let configuration: SharedConfiguration?
+    let check: HostCheck?
+    let proxy: ProxyServer
+    let reload: Reload
+    let readiness: Readiness
 }

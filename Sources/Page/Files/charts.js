@@ -15,6 +15,9 @@ const svg = (tag, attributes) => {
 
 /** The points of all charts, which the node sends piece by piece, since most of them are known already. */
 export class History {
+  /** The times at which the configuration has changed, which all charts mark. */
+  static marks = [];
+
   constructor() {
     this.courses = new Map();
     this.last = 0;
@@ -74,7 +77,8 @@ export function chart(label, values, format, pick) {
   const area = svg("path", { class: "area" });
   const lines = values.map((_, place) => svg("path", { class: `line line-${place}` }));
   const cursor = svg("path", { class: "cursor" });
-  frame.append(area, ...lines.toReversed(), cursor);
+  const marks = svg("path", { class: "marks" });
+  frame.append(area, marks, ...lines.toReversed(), cursor);
   let [points, begin, end, step] = [[], 0, 0, 5];
 
   const x = (time) => ((time - begin) / (end - begin)) * WIDTH;
@@ -94,6 +98,7 @@ export function chart(label, values, format, pick) {
   frame.update = (history, pool, backend) => {
     points = history.of(pool, backend);
     [begin, end, step] = [history.first, history.last, history.step];
+    marks.setAttribute("d", History.marks.filter((time) => time > begin && time <= end).map((time) => `M${x(time).toFixed(1)} 0V${HEIGHT}`).join(""));
     const numbers = points.flatMap((point) => values.map((value) => point[value] ?? 0));
     const top = Math.max(...numbers, 1e-9);
     lines.forEach((line, place) => line.setAttribute("d", draw(values[place], (HEIGHT - 6) / top)));

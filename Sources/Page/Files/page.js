@@ -6,6 +6,7 @@ import { BackendDialog, MEASURES } from "./dialog.js";
 import { named, notices, showNotices, sizes } from "./notices.js";
 import { count, keep, make, say, setText, span } from "./parts.js";
 import { poolTable } from "./pools.js";
+import { changes, rolloutTable } from "./rollout.js";
 import { certificateTable, listenerTable, nodeTable, showMessages } from "./side.js";
 
 const byId = (id) => document.getElementById(id);
@@ -61,6 +62,7 @@ const clients = clientSection(byId("clients"), byId("ban-dialog"));
 byId("totals").append(...tiles);
 byId("pool-list").append(pools);
 byId("nodes").append(nodes);
+const rollout = byId("rollout").appendChild(rolloutTable());
 byId("listeners").append(listeners);
 byId("certificates").append(certificates);
 
@@ -109,6 +111,8 @@ function show(now) {
   for (const tile of tiles) tile.update(now.traffic);
   pools.update(now.pools);
   nodes.update(now);
+  rollout.update(now);
+  History.marks = changes(now);
   listeners.update(now);
   certificates.update(now);
   showMessages(byId("messages"), now);

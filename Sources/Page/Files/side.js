@@ -1,6 +1,7 @@
 // Nodes, listeners with their routes, certificates and messages.
 
 import { count, keep, make, number, plain, setText, span, state } from "./parts.js";
+import { served } from "./rollout.js";
 
 /** The most rows that a table shows: with more of them a browser becomes slow. */
 const ROUTES_MAX = 50;
@@ -31,7 +32,7 @@ function nodeRow() {
   const row = make("tr", {}, name, note, requests, flight);
   row.update = ({ member, overview }) => {
     setText(label, member.name);
-    setText(place, [member.zone, member.version, member.self && "here"].filter(Boolean).join(" · "));
+    setText(place, [member.zone, member.version, served(member, overview), member.self && "here"].filter(Boolean).join(" · "));
     row.title = plain(`${member.address || "no cluster"}, host ${member.host}`);
     const what = trouble(member, overview);
     sign.update(what || "ready");

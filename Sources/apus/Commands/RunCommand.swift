@@ -55,17 +55,21 @@ struct RunCommand: AsyncParsableCommand {
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
         Node.apply(configuration.log)
         let logger = Logger(label: "apus")
-        let containers = await Node.firstContainers(for: configuration, of: Node.containers)
+        let shared = SharedConfiguration(configuration, instance: instance) {
+            [path = file.path, logger] part, host throws(BadConfiguration) in
+            try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
+        }
+        for error in shared.errors { logger.error("\(error)") }
+        let containers = await Node.firstContainers(for: shared.first, of: Node.containers)
         do {
             let node = try Node(
-                configuration: configuration,
+                configuration: shared.first,
                 instance: instance,
                 logger: logger,
                 adding: containers,
                 watching: Node.containers,
-                reading: { [path = file.path, logger] () throws(BadConfiguration) in
-                    try ConfigurationFile.load(path: path) { logger.warning("\($0)") }
-                }
+                sharing: shared,
+                reading: shared.read
             )
             prepared(node)
             let start = Task { if (try? await node.untilStarted()) != nil { started() } }

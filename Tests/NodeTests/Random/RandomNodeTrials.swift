@@ -11,7 +11,7 @@ import Testing
     /// containers, and peers that speak TLS or the PROXY protocol.
     private static let others: Set<String> = [
         "include", "node", "admin", "metrics", "health", "drain", "log", "resolver", "cluster", "certificates",
-        "traces", "docker", "listeners.ban", "listeners.routes.ban", "listeners.accept_from",
+        "traces", "docker", "rollout", "listeners.ban", "listeners.routes.ban", "listeners.accept_from",
         "listeners.protocol", "listeners.tls", "listeners.socket", "listeners.accept_proxy", "listeners.sessions",
         "listeners.openid", "listeners.routes.openid", "listeners.jwt", "listeners.routes.jwt", "pools.tls",
         "pools.send_proxy", "pools.protocol",

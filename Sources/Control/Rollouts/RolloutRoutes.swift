@@ -1,0 +1,119 @@
+import ApusConfiguration
+import Base
+import NIOHTTP1
+package import Rollouts
+import Statistics
+
+/// `/v1/rollouts` and `/v1/rollouts/files`; bundles pass in parts, so that no request is large.
+enum RolloutRoutes {
+    fileprivate static let paths = (all: "/v1/rollouts", files: "/v1/rollouts/files")
+    /// Bytes of a part on the way to a node, which fit a request's body as Base64, and on the way from it.
+    fileprivate static let partSizes = (up: 45_000, down: 4 << 20)
+
+    fileprivate struct Part: Codable {
+        var hash: String?
+        var offset: Int?
+        var data: String
+    }
+
+    fileprivate struct Order: Codable {
+        var hash: String?
+        var number: Int?
+        var watch: String
+        var requests: Int
+        var by: String
+        var note: String
+    }
+
+    static func all(_ desk: any RolloutDesk) -> [RouteTable.Entry] {
+        let entries: [RouteTable.Entry] = [
+            .init(method: .GET, path: .exactly(paths.all), use: .rollout) { _ in try .json(await desk.report()) },
+            .init(method: .GET, path: .exactly(paths.files), use: .rollout) { request in
+                let query = try Query(request.query, keys: ["number", "offset"])
+                let bytes = try await desk.bundle(query["number"].flatMap { Int($0) })
+                let part = bytes.dropFirst(max(0, query["offset"].flatMap { Int($0) } ?? 0)).prefix(partSizes.down)
+                return try .json(Part(data: Base64.text(of: Array(part))))
+            },
+            CommandRoutes.command(.PUT, .exactly(paths.files), .rollout) { request in
+                guard let part = try? JSONDocument.decode(Part.self, from: request.body), let hash = part.hash,
+                    let offset = part.offset, let bytes = Base64.decode(Array(part.data.utf8))
+                else { throw CommandBody.Problem(message: "must have hash, offset and data in Base64") }
+                try desk.receive(bytes, at: offset, of: hash)
+                return try .json(Part(data: ""))
+            },
+            CommandRoutes.command(.POST, .exactly(paths.all), .rollout) { request in
+                let (subject, wish) = try order(request)
+                let id = try await desk.begin(subject, wish)
+                var report = await desk.report()
+                report.id = String(id, radix: 16)
+                return try .json(report)
+            },
+        ]
+        return entries.map { entry in
+            .init(method: entry.method, path: entry.path, use: entry.use) { request in
+                do { return try await entry.answer(request) } catch let refusal as RolloutRefusal {
+                    throw RouteTable.Refusal(.conflict, refusal.text)
+                }
+            }
+        }
+    }
+
+    private static func order(_ request: ControlRequest) throws(CommandBody.Problem) -> (RolloutSubject, Rollout.Wish) {
+        guard let order = try? JSONDocument.decode(Order.self, from: request.body) else {
+            throw .init(message: "must have watch, requests, by and note, and may have a hash or a number")
+        }
+        guard let watch = Duration(text: order.watch), watch <= .seconds(3_600),
+            (0...1_000_000).contains(order.requests)
+        else {
+            throw .init(message: "watch must be 0s to 1h, and requests 0 to 1000000")
+        }
+        var wish = Rollout.Wish()
+        (wish.watch, wish.requests) = (watch.nanoseconds / 1_000_000, order.requests)
+        wish.by = PlainText.of(order.by, bytesMax: 100) + (request.peer.map { " by token from \($0)" } ?? "")
+        wish.note = PlainText.of(order.note, bytesMax: 500)
+        return (order.hash.map(RolloutSubject.bundle) ?? .earlier(order.number), wish)
+    }
+}
+
+extension AdminClient {
+    package static let rolloutsPath = RolloutRoutes.paths.all
+
+    /// Sends a bundle to the node, and returns its hash.
+    package func send(_ bundle: ConfigurationBundle) throws(AdminClientError) -> String {
+        let packed = Packer.bytes(bundle)
+        let (hash, size) = (ConfigurationBundle.hash(of: packed), RolloutRoutes.partSizes.up)
+        for offset in stride(from: 0, to: packed.count, by: size) {
+            let part = RolloutRoutes.Part(
+                hash: hash,
+                offset: offset,
+                data: Base64.text(of: Array(packed[offset...].prefix(size)))
+            )
+            let _: RolloutRoutes.Part = try send("PUT", RolloutRoutes.paths.files, part)
+        }
+        return hash
+    }
+
+    package func rollOut(_ subject: RolloutSubject, _ wish: Rollout.Wish) throws(AdminClientError) -> RolloutsDocument {
+        var order = RolloutRoutes.Order(watch: "\(wish.watch)ms", requests: wish.requests, by: wish.by, note: wish.note)
+        switch subject {
+        case .bundle(let hash): order.hash = hash
+        case .earlier(let number): order.number = number
+        }
+        return try send("POST", Self.rolloutsPath, order)
+    }
+
+    /// The bundle of a number; nil for the one that is served.
+    package func bundle(_ number: Int?) throws(AdminClientError) -> ConfigurationBundle {
+        var packed: [UInt8] = []
+        while true {
+            let path = "\(RolloutRoutes.paths.files)?offset=\(packed.count)&number=\(number.map(String.init) ?? "")"
+            let part = Base64.decode(Array(try read(RolloutRoutes.Part.self, at: path).data.utf8)) ?? []
+            packed += part
+            if part.count < RolloutRoutes.partSizes.down || packed.count > ConfigurationBundle.packedSizeMax { break }
+        }
+        guard let bundle = Packer.value(ConfigurationBundle.self, in: packed) else {
+            throw invalid("its files are damaged")
+        }
+        return bundle
+    }
+}

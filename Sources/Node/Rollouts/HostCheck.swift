@@ -1,0 +1,156 @@
+import ApusConfiguration
+import Base
+import Discovery
+import EventLoops
+import Glibc
+import NIOCore
+import NIOPosix
+import Systemd
+
+/// Checks a shared configuration for the host of a running node: its text, files, ports and names.
+struct HostCheck: Sendable {
+    let load: SharedConfiguration.Load
+    let inherited: [InheritedSocket]
+    let lookup: any NameLookup
+
+    /// What is wrong with a part, one error a line.
+    ///
+    /// `present`: The configuration in force. `instances`: The highest number of an instance on this host.
+    func errors(of part: SharedPart, beside present: Configuration, instances: Int) async -> [String] {
+        let configuration: Configuration
+        do {
+            configuration = try await NIOThreadPool.singleton.runIfActive {
+                try self.load(part, self.host(present, instances))
+            }
+        } catch {
+            return (error as? BadConfiguration)?.lines ?? ["error: \(error)"]
+        }
+        var errors = Reload.fixedKeys(from: present, to: configuration.using(self.inherited)).map {
+            "error: \($0): has changed in the host's own file since the node's start; restart it first"
+        }
+        for listener in configuration.listeners
+        where listener.address == nil && !self.inherited.contains(where: { $0.name == listener.socket }) {
+            let name = listener.socket ?? ""
+            errors.append(
+                "\(await Self.place(of: "socket: \(name)", in: part))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or write an address"
+            )
+        }
+        errors += await Self.closedFolders(
+            Self.folders(in: configuration).subtracting(Self.folders(in: present)),
+            in: part
+        )
+        return errors
+            + (await self.unknownNames(Self.names(in: configuration).subtracting(Self.names(in: present)), in: part))
+    }
+
+    // MARK: Ports
+
+    private func host(_ present: Configuration, _ instances: Int) -> SharedHost {
+        var sockets: [String: [Endpoint]] = [:]
+        for socket in self.inherited {
+            if let address = ListeningSocket.boundAddress(of: socket.descriptor) {
+                sockets[socket.name, default: []].append(Endpoint(address))
+            }
+        }
+        // The node, or another instance beside it, has these already.
+        let moving =
+            [present.admin, present.metrics, present.cluster?.address]
+            + present.adminAccess.otherAddresses.map(Optional.some)
+        let own = (1...instances).flatMap { instance in moving.map { $0?.forInstance(instance) } }
+        let taken = Set((own + [present.health?.address] + present.listeners.map(\.address)).compactMap { $0?.port })
+        return SharedHost(instances: instances, sockets: sockets) { address, use in
+            guard use != .systemd, let port = address.port, port != 0, !taken.contains(port) else { return nil }
+            return Self.obstacle(at: address, isDatagram: use == .udp).map { FileProblem($0) }
+        }
+    }
+
+    /// Binds an address for a moment, without listening.
+    private static func obstacle(at endpoint: Endpoint, isDatagram: Bool) -> String? {
+        guard case .ip(let host, let port) = endpoint, let address = try? SocketAddress(ipAddress: host, port: port)
+        else { return nil }
+        let kind = CInt((isDatagram ? SOCK_DGRAM : SOCK_STREAM).rawValue) | CInt(SOCK_CLOEXEC.rawValue)
+        let probe = socket(CInt(address.protocol.rawValue), kind, 0)
+        guard probe >= 0 else { return "this host has no such addresses: \(String(cString: strerror(errno)))" }
+        defer { close(probe) }
+        var (one, isAhead): (CInt, Bool) = (1, false)
+        if !isDatagram { setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &one, socklen_t(MemoryLayout<CInt>.size)) }
+        guard ListeningSocket.bind(probe, to: address, isAhead: &isAhead) != 0 else { return nil }
+        let remedy =
+            errno == EACCES ? "let systemd hold it, by /usr/libexec/apus/hold-port" : "free it, or take another port"
+        return "cannot be bound: \(String(cString: strerror(errno))); \(remedy)"
+    }
+
+    // MARK: Folders
+
+    private static func folders(in configuration: Configuration) -> Set<String> {
+        Set(configuration.listeners.flatMap(\.routes).compactMap { $0.files?.folder })
+    }
+
+    /// A start only warns of these, since a disk may be mounted later.
+    private static func closedFolders(_ folders: Set<String>, in part: SharedPart) async -> [String] {
+        var errors: [String] = []
+        for folder in folders.sorted() {
+            let problems = try? await NIOThreadPool.singleton.runIfActive {
+                Node.validateFile(.folder(folder), isStrict: true)
+            }
+            for problem in problems ?? [] {
+                errors.append("\(await Self.place(of: folder, in: part))error: \(problem.message)")
+            }
+        }
+        return errors
+    }
+
+    // MARK: Names
+
+    private static func names(in configuration: Configuration) -> Set<String> {
+        Set(
+            configuration.pools.flatMap(\.backends).compactMap {
+                if case .host(let name, _) = $0.address { name } else { nil }
+            }
+        )
+    }
+
+    private func unknownNames(_ names: Set<String>, in part: SharedPart) async -> [String] {
+        let found = await withTaskGroup(of: (name: String, reason: String?).self) { group in
+            for name in names.sorted().prefix(1_024) {
+                group.addTask {
+                    switch await self.lookup.addresses(of: name) {
+                    case .found: (name, nil)
+                    case .none(let reason, _), .failed(let reason): (name, reason)
+                    }
+                }
+            }
+            var found: [String: String] = [:]
+            for await (name, reason) in group { found[name] = reason }
+            return found
+        }
+        var errors: [String] = []
+        for (name, reason) in found.sorted(by: { $0.key < $1.key }).prefix(20) {
+            errors.append(
+                "\(await Self.place(of: name, in: part))error: \(name) has no address here: \(reason); mend the name, or make it known first"
+            )
+        }
+        return errors
+    }
+
+    /// `FILE:LINE: ` of the first line that has a text; the first file alone where none has.
+    private static func place(of text: String, in part: SharedPart) async -> String {
+        let found = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
+            for name in [part.name] + part.places.keys.filter({ $0.hasSuffix("ml") }).sorted() {
+                guard let path = part.places[name],
+                    let file = try? NamedFile(path: path, sizeMax: Configuration.fileSizeLimit)
+                else { continue }
+                let lines = Document.text(of: file.bytes).split(separator: "\n", omittingEmptySubsequences: false)
+                if let index = lines.firstIndex(where: { $0.prefix { $0 != "#" }.contains(text) }) {
+                    return "\(name):\(index + 1): "
+                }
+            }
+            return nil
+        }
+        return found ?? "\(part.name): "
+    }
+}
+
+extension Endpoint {
+    fileprivate var port: Int? { if case .ip(_, let port) = self { port } else { nil } }
+}

@@ -1,0 +1,56 @@
+import Rollouts
+import Routing
+import Statistics
+
+extension NodeCondition {
+    /// Reasons for which the node or a backend is to blame, by their names.
+    private static let failures = Set(
+        AnswerReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
+    )
+    private static let refusals = Set(
+        AnswerReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
+    )
+
+    /// By the data plane's counts since its start.
+    init(_ report: NodeReport, isWell: Bool) {
+        self.init()
+        self.isWell = isWell
+        for pool in report.pools {
+            self.backendsDown += pool.backends.count { $0.state == .down }
+            var own = Self.outcomes(byStatus: pool.responses)
+            let reasons = pool.reasons.filter { Self.failures.contains($0.key) }
+            // An answer that breaks off, and a connection of layer 4, have a reason and no such status.
+            own.failures = max(own.failures, reasons.values.reduce(0, +))
+            own.reasons.merge(reasons, uniquingKeysWith: +)
+            for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {
+                own.durations[
+                    Tally.bounds.firstIndex { Double($0) >= (bound * 1e6).rounded() } ?? Tally.bounds.count
+                ] += count
+            }
+            self.outcomes = self.outcomes + own
+        }
+        for listener in report.listeners {
+            var own = Self.outcomes(byStatus: listener.answers)
+            let failed = listener.reasons.filter { Self.failures.contains($0.key) }
+            let refused = listener.reasons.filter { Self.refusals.contains($0.key) }
+            let counts = [failed, refused, listener.handshakeFailures].map { $0.values.reduce(0, +) }
+            own.failures += counts[0]
+            own.refusals += counts[1] + counts[2]
+            own.requests += listener.kind == "http" ? counts.reduce(0, +) : listener.accepted
+            own.reasons.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)
+            own.reasons["handshake"] = counts[2]
+            self.outcomes = self.outcomes + own
+        }
+    }
+
+    private static func outcomes(byStatus counts: [String: Int]) -> Outcomes {
+        var outcomes = Outcomes()
+        for (status, count) in counts {
+            outcomes.requests += count
+            if status.hasPrefix("5") { outcomes.failures += count }
+            if status.hasPrefix("4") { outcomes.refusals += count }
+            if status >= "4" { outcomes.reasons["status \(status)"] = count }
+        }
+        return outcomes
+    }
+}

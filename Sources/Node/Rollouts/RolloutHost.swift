@@ -1,0 +1,206 @@
+import ApusConfiguration
+import Base
+import Control
+import Gossip
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import Proxy
+import Rollouts
+
+/// Does on this node what the book of rollouts says: checks a configuration, serves the one for its host, and tells how it is doing.
+final class RolloutHost: Sendable {
+    /// Between two counts while no rollout runs, and how many are kept to tell what is usual.
+    private static let usual = (interval: Duration.seconds(5), count: 60)
+    /// Between two tries at a configuration that could not be served.
+    private static let retryTime = Duration.seconds(10)
+
+    /// What only the task of ``run(_:)`` needs.
+    private struct Work {
+        var written: RolloutBook?
+        var failed: (edition: Edition?, time: ContinuousClock.Instant)?
+        var former: SharedConfiguration.Choice?
+    }
+
+    let name: String
+    let shelf: BundleShelf
+    private let store: RolloutStore?
+    private let parts: NodeParts
+    private let questions: MemberQuestions
+    private let instance: Int
+    private let logger: Logger
+    private let state: NIOLockedValueBox<(standing: Standing, counts: [NodeCondition], isCaughtUp: Bool)>
+    private let news = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+
+    init(_ part: Node.ClusterPart, _ parts: NodeParts) {
+        (self.parts, self.questions, self.instance, self.logger) = (
+            parts, part.questions, part.instance ?? 1, part.logger
+        )
+        self.store = parts.configuration == nil ? nil : RolloutStore(of: part.configuration, node: part.name)
+        self.shelf = BundleShelf(store: self.store, questions: part.questions)
+        let facts = Node.facts(part)
+        var standing = Standing()
+        (standing.host, standing.zone, standing.life) = (facts.host, facts.zone, .random(in: 1 ... .max))
+        (standing.takesPart, standing.serves) = (
+            self.store != nil, parts.configuration?.choice.withLockedValue { $0.edition }
+        )
+        (self.name, self.state) = (facts.host, NIOLockedValueBox((standing, [], false)))
+        if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "asking the members") }
+    }
+
+    var takesPart: Bool { self.store != nil }
+
+    var standing: Standing {
+        var standing = self.state.withLockedValue { $0.standing }
+        guard self.takesPart else { return standing }
+        (standing.isReady, standing.listens) = (
+            self.parts.readiness.report.ready, !self.parts.reload.file.listeners.isEmpty
+        )
+        return standing
+    }
+
+    func wake() { self.news.continuation.yield() }
+
+    func untilJoined() async { await self.parts.readiness.untilStartToldOrEnding() }
+
+    /// The node has the members' book, or none answers.
+    func caughtUp() {
+        self.state.withLockedValue { $0.isCaughtUp = true }
+        self.wake()
+    }
+
+    /// Runs until it is cancelled; `machine`: Gives what is known now.
+    func run(_ machine: @escaping @Sendable () -> RolloutMachine) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask {
+                var work = Work(written: self.parts.configuration?.book)
+                for await _ in self.news.stream where self.takesPart && !self.parts.readiness.isEnding {
+                    await self.follow(machine, &work)
+                }
+            }
+            var counted = ContinuousClock.now - Self.usual.interval
+            while (try? await Task.sleep(for: self.takesPart ? .milliseconds(250) : Self.usual.interval)) != nil {
+                let running = machine().book.current.flatMap { $0.state == .running ? $0 : nil }
+                let isDue = .now - counted >= Self.usual.interval
+                if self.takesPart, isDue || running != nil { await self.count(isUsual: running == nil) }
+                guard isDue else { continue }
+                counted = .now
+                self.shelf.sweep(keeping: Set([running?.edition.hash].compactMap(\.self)))
+                self.wake()
+            }
+        }
+    }
+
+    /// Reads the data plane's counts; `isUsual`: Whether no rollout runs, so that they tell what is usual.
+    private func count(isUsual: Bool) async {
+        let readiness = self.parts.readiness
+        guard !readiness.isEnding else { return }
+        let now = NodeCondition(await self.parts.proxy.report(), isWell: readiness.report.ready || readiness.isDraining)
+        self.state.withLockedValue { state in
+            state.standing.now = now
+            guard isUsual else { return }
+            state.counts = state.counts.suffix(Self.usual.count - 1) + [now]
+            state.standing.before = now
+            state.standing.before.outcomes = now.outcomes - state.counts[0].outcomes
+        }
+    }
+
+    // MARK: Following the book
+
+    private func follow(_ machine: () -> RolloutMachine, _ work: inout Work) async {
+        let (known, present) = (machine(), self.state.withLockedValue { $0 })
+        if known.book != work.written, let store = self.store {
+            let written: Void? = try? await NIOThreadPool.singleton.runIfActive {
+                try store.write(known.book, serving: present.standing.serves)
+            }
+            if written != nil { work.written = known.book }
+        }
+        let isResting = work.failed.map { $0.edition == known.wanted && .now - $0.time < Self.retryTime } ?? false
+        if known.wanted != present.standing.serves, !isResting {
+            let errors = await self.serve(known.wanted, from: known.book.current?.origin, &work)
+            work.failed = errors.isEmpty ? nil : (known.wanted, .now)
+            self.state.withLockedValue { state in
+                state.standing.errors = Self.shortened(errors)
+                if let running = known.running, running.edition == known.wanted { state.standing.checked = running.id }
+            }
+        }
+        self.tellReadiness(wanted: machine().wanted)
+        guard let running = machine().running, running.step == 0, self.standing.checked != running.id else { return }
+        let errors = await self.check(running)
+        self.state.withLockedValue { ($0.standing.checked, $0.standing.errors) = (running.id, Self.shortened(errors)) }
+    }
+
+    private static func shortened(_ errors: [String]) -> [String] {
+        errors.prefix(20).map { PlainText.of($0, bytesMax: 600) }
+    }
+
+    private func tellReadiness(wanted: Edition?) {
+        let (standing, isCaughtUp) = (self.standing, self.state.withLockedValue { $0.isCaughtUp })
+        guard isCaughtUp else { return }
+        let served =
+            standing.serves.map { "serves \($0.number)" }
+            ?? (standing.listens ? "serves its own file" : "waits for a first rollout")
+        let lack = standing.serves == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
+        self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && standing.listens, served + lack)
+    }
+
+    private func part(of edition: Edition, from origin: String?) async throws(BadConfiguration) -> SharedPart {
+        guard let store = self.store,
+            let packed = await self.shelf.find(edition.hash, from: origin, patience: .seconds(15))
+        else {
+            throw BadConfiguration(["error: no member has given the files of \(edition.number)"])
+        }
+        do {
+            return try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
+        } catch {
+            throw error as? BadConfiguration ?? BadConfiguration(["error: \(error)"])
+        }
+    }
+
+    private func check(_ rollout: Rollout) async -> [String] {
+        let siblings = self.questions.living.filter { $0.facts.host == self.name }.map { Int($0.facts.instance) }
+        do throws(BadConfiguration) {
+            let part = try await self.part(of: rollout.edition, from: rollout.origin)
+            let instances = (siblings + [self.instance]).max() ?? 1
+            let errors =
+                await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
+            // People know the files by their own names.
+            return errors.map { error in part.places.reduce(error) { $0.replacing($1.value, with: $1.key) } }
+        } catch {
+            return error.lines
+        }
+    }
+
+    /// Has the node serve an edition; returns why it does not.
+    private func serve(_ edition: Edition?, from origin: String?, _ work: inout Work) async -> [String] {
+        guard let configuration = self.parts.configuration else { return [] }
+        var next = SharedConfiguration.Choice(edition: edition)
+        do throws(BadConfiguration) {
+            if let edition { next.part = try await self.part(of: edition, from: origin) }
+        } catch {
+            return error.lines
+        }
+        if work.former?.edition == edition { next.former = work.former?.former }
+        var present = configuration.choice.withLockedValue { $0 }
+        let file = self.parts.reload.file
+        configuration.choice.withLockedValue { [next] in $0 = next }
+        let outcome = await self.parts.reload.run()
+        let errors: [String] =
+            switch outcome {
+            case .applied: []
+            case .refused(let lines), .incomplete(let lines): lines
+            case .unavailable(let reason): ["error: \(reason)"]
+            }
+        next.former = nil
+        configuration.choice.withLockedValue { [next, present] in $0 = errors.isEmpty ? next : present }
+        if case .incomplete = outcome { _ = await self.parts.reload.run() }
+        guard errors.isEmpty else { return errors }
+        present.former = file
+        work.former = present
+        // What another configuration has done is not what is usual, and must not count for the new one.
+        await self.count(isUsual: false)
+        self.state.withLockedValue { ($0.standing.serves, $0.counts) = (edition, [$0.standing.now]) }
+        self.logger.notice("serves another shared configuration", metadata: ["number": "\(edition?.number ?? 0)"])
+        return []
+    }
+}

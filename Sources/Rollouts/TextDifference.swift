@@ -1,0 +1,42 @@
+/// How two versions of a file differ, as `diff -u` shows it.
+package enum TextDifference {
+    private static let context = 3
+    /// Lines between the first and the last change that are compared one by one, which costs up to their square.
+    private static let linesMax = 20_000
+
+    /// The lines of the hunks; none for equal texts.
+    package static func lines(from old: [UInt8], to new: [UInt8]) -> [String] {
+        func split(_ bytes: [UInt8]) -> [ArraySlice<UInt8>] {
+            bytes.isEmpty
+                ? [] : bytes.dropLast(bytes.last == 10 ? 1 : 0).split(separator: 10, omittingEmptySubsequences: false)
+        }
+        let (before, after) = (split(old), split(new))
+        let head = zip(before, after).prefix { $0 == $1 }.count
+        let tail = zip(before[head...].reversed(), after[head...].reversed()).prefix { $0 == $1 }.count
+        let middle = (Array(before[head...].dropLast(tail)), Array(after[head...].dropLast(tail)))
+        guard middle.0.count + middle.1.count <= linesMax else { return ["@@ too many lines differ to be shown @@"] }
+        var (removed, inserted): (Set<Int>, Set<Int>) = ([], [])
+        for change in middle.1.difference(from: middle.0) {
+            switch change {
+            case .remove(let offset, _, _): removed.insert(head + offset)
+            case .insert(let offset, _, _): inserted.insert(head + offset)
+            }
+        }
+        // Each with the numbers of the lines that come before it.
+        var rows: [(sign: String, text: ArraySlice<UInt8>, old: Int, new: Int)] = []
+        var (one, other) = (max(0, head - context), max(0, head - context))
+        while one < min(before.count, before.count - tail + context) || inserted.contains(other) {
+            let sign = removed.contains(one) ? "-" : inserted.contains(other) ? "+" : " "
+            rows.append((sign, sign == "+" ? after[other] : before[one], one, other))
+            (one, other) = (one + (sign == "+" ? 0 : 1), other + (sign == "-" ? 0 : 1))
+        }
+        let shown = Set(rows.indices.filter { rows[$0].sign != " " }.flatMap { $0 - context...$0 + context })
+        return rows.indices.split { !shown.contains($0) }.flatMap { hunk -> [String] in
+            let part = hunk.map { rows[$0] }
+            let counts = (part.count { $0.sign != "+" }, part.count { $0.sign != "-" })
+            let title =
+                "@@ -\(part[0].old + min(1, counts.0)),\(counts.0) +\(part[0].new + min(1, counts.1)),\(counts.1) @@"
+            return [title] + part.map { $0.sign + String(decoding: $0.text, as: UTF8.self) }
+        }
+    }
+}

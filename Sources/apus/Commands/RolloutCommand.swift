@@ -1,0 +1,206 @@
+import ApusConfiguration
+import ArgumentParser
+import Base
+import Control
+import Glibc
+import Rollouts
+import Terminal
+
+/// `apus rollout`: one configuration for all hosts.
+struct RolloutCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rollout",
+        abstract: "Give all hosts a configuration, after trying it on one.",
+        subcommands: [Start.self, List.self, Show.self, Diff.self, Back.self],
+        defaultSubcommand: Start.self
+    )
+
+    /// For answers that wait for other members, or for large files.
+    fileprivate static let timeout = Duration.seconds(60)
+
+    /// `apus rollout start`, or without that word.
+    struct Start: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "start",
+            abstract: "Check a file on all nodes, try it on one host, then give it to the others."
+        )
+
+        @OptionGroup var admin: AdminOption
+
+        @Argument(help: "The shared configuration.", completion: .file(extensions: ["yaml"]))
+        var file: String
+
+        @Option(help: "How long the first host is watched; 0s for not at all.")
+        var watch = "1m"
+
+        @Option(help: "How many requests it has to get meanwhile.")
+        var requests = 500
+
+        @Option(help: "Why; apus rollout list shows it.")
+        var note = ""
+
+        func run() throws {
+            let (wish, bundle) = (
+                try Rollout.Wish(watch: watch, requests: requests, note: note), try ConfigurationBundle.gather(file)
+            )
+            let report = try admin.ask(timeout: timeout) { try $0.rollOut(.bundle($0.send(bundle)), wish) }
+            guard try RolloutProgress(admin: admin).follow(report) == "done" else { throw ExitStatus.failed }
+        }
+    }
+
+    /// `apus rollout back`.
+    struct Back: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "back",
+            abstract: "End the running rollout, or go back to an earlier configuration."
+        )
+
+        @OptionGroup var admin: AdminOption
+
+        @Argument(help: "The number of that configuration. Default: the one before the present.")
+        var number: Int?
+
+        @Option(help: "Why; apus rollout list shows it.")
+        var note = ""
+
+        func run() throws {
+            let wish = try Rollout.Wish(watch: "0s", requests: 0, note: note)
+            let report = try admin.ask(timeout: timeout) { try $0.rollOut(.earlier(number), wish) }
+            let hasEndedOne =
+                number == nil
+                && report.rollouts.first { $0.id == report.id }?.reasons?.first?.hasPrefix("taken back") == true
+            guard try RolloutProgress(admin: admin).follow(report) == "done" || hasEndedOne else {
+                throw ExitStatus.failed
+            }
+        }
+    }
+
+    /// `apus rollout list`.
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "Show the last rollouts, and what each node serves."
+        )
+
+        @OptionGroup var admin: AdminOption
+
+        @Flag(help: "Print the node's answer as JSON.")
+        var json = false
+
+        func run() throws {
+            let path = AdminClient.rolloutsPath
+            guard !json else {
+                return Console.write(String(decoding: try admin.ask { try $0.get(path) }, as: UTF8.self))
+            }
+            let report = try admin.ask { try $0.read(RolloutsDocument.self, at: path) }
+            for line in ReportText.rollouts(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
+        }
+    }
+
+    /// `apus rollout show`.
+    struct Show: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "show",
+            abstract: "Print a configuration that was rolled out."
+        )
+
+        @OptionGroup var admin: AdminOption
+
+        @Argument(help: "Its number. Default: the one that is served.")
+        var number: Int?
+
+        @Option(help: "Print this file that came along.")
+        var file: String?
+
+        func run() throws {
+            let files = try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
+            guard let shown = files.first(where: { file == nil || $0.path == file }) else {
+                Console.printError(
+                    PlainText.of("apus: it has no such file, but \(files.map(\.path).joined(separator: ", "))")
+                )
+                throw ExitStatus.failed
+            }
+            let text = String(decoding: shown.bytes, as: UTF8.self)
+            Console.write(
+                Console.isTerminal
+                    ? text.split(separator: "\n", omittingEmptySubsequences: false).map { PlainText.of(String($0)) }
+                        .joined(separator: "\n") : text
+            )
+            if file == nil, files.count > 1 {
+                Console.printError(
+                    PlainText.of("apus: with it came \(files.dropFirst().map(\.path).joined(separator: ", "))")
+                )
+            }
+        }
+    }
+
+    /// `apus rollout diff`.
+    struct Diff: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "diff",
+            abstract: "Show how two configurations differ."
+        )
+
+        @OptionGroup var admin: AdminOption
+
+        @Argument(
+            help:
+                "One or two numbers or files; one is compared with what is served, and none that with what was before."
+        )
+        var versions: [String] = []
+
+        func validate() throws {
+            if versions.count > 2 { throw ValidationError("two configurations are compared, got \(versions.count)") }
+        }
+
+        func run() throws {
+            var names = versions
+            if names.count < 2 {
+                let report = try admin.ask { try $0.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) }
+                let base = report.rollouts.first { $0.number == report.settled }?.base
+                names = (names.isEmpty ? [base, report.settled] : [report.settled]).map { "\($0 ?? 0)" } + names
+            }
+            let both = try names.map { name -> [ConfigurationBundle.File] in
+                guard let number = Int(name) else { return try ConfigurationBundle.gather(name).files }
+                return number == 0 ? [] : try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
+            }
+            // The first files are compared whatever their names are.
+            let paths = Set(both.flatMap { $0.dropFirst().map(\.path) }).sorted()
+            for pair in [both.map(\.first)]
+                + paths.map({ path in both.map { $0.dropFirst().first { $0.path == path } } })
+            {
+                let hunks = TextDifference.lines(from: pair[0]?.bytes ?? [], to: pair[1]?.bytes ?? [])
+                let titles = [("---", 0), ("+++", 1)].map { "\($0) \(pair[$1]?.path ?? "/dev/null") (\(names[$1]))" }
+                for line in hunks.isEmpty ? [] : titles + hunks {
+                    Console.print(Console.isTerminal ? PlainText.of(line) : line)
+                }
+            }
+        }
+    }
+}
+
+extension ConfigurationBundle {
+    /// Prints what cannot come along, and ends with 1 then.
+    fileprivate static func gather(_ path: String) throws -> Self {
+        do throws(Fault) {
+            return try Self(path: path, in: HostSurroundings(sizeMax: limits.size))
+        } catch {
+            Console.printError(PlainText.of("apus: \(error.text)"))
+            throw ExitStatus.failed
+        }
+    }
+}
+
+extension Rollout.Wish {
+    /// That of the user of this process.
+    fileprivate init(watch: String, requests: Int, note: String) throws {
+        guard let time = Duration(text: watch), time <= .seconds(3_600) else {
+            throw ValidationError("--watch must be a duration such as 30s, up to 1h, got \(watch)")
+        }
+        self.init()
+        (self.watch, self.requests, self.note) = (time.nanoseconds / 1_000_000, requests, note)
+        let variables: [String] = ["SUDO_USER", "GITHUB_ACTOR", "GITLAB_USER_LOGIN", "USER"]
+        let names = variables.compactMap { HostSurroundings().variable($0) }
+        by = names.first ?? getpwuid(getuid()).map { String(cString: $0.pointee.pw_name) } ?? "user \(getuid())"
+    }
+}

@@ -1,0 +1,82 @@
+import Statistics
+import Testing
+
+@testable import Rollouts
+
+@Suite struct RolloutCourseTests {
+    @Test("one host takes it first, then one of each further zone, then the others")
+    func steps() throws {
+        var stage = RolloutStage(zones: ["x", "x", "x", "y", "y", "y", "z", "z", "z"])
+        try stage.begin("good")
+        let steps = try #require(stage.current).steps.map(\.hosts)
+        #expect(steps.map(\.count) == [1, 2, 2, 2, 2])
+        #expect(Set((steps[0] + steps[1]).map { stage.nodes[$0]?.standing.zone }).count == 3)
+        stage.run { $0.current?.step == 2 }
+        #expect(stage.seconds >= 60 && stage.hosts(thatServed: "good") == steps[0])
+        stage.settle()
+        #expect(stage.current?.state == .done && stage.served == ["good"])
+    }
+
+    @Test("an error on one host keeps all from taking it, and names that host")
+    func invalid() throws {
+        var stage = RolloutStage()
+        stage.harms["bad"] = .isInvalid(host: "c")
+        try stage.begin("bad")
+        stage.settle()
+        #expect(stage.current?.reasons == ["c: site.yaml:3: error"] && stage.hosts(thatServed: "bad").isEmpty)
+    }
+
+    @Test("a harmful one is met on one host alone, which goes back to the one before")
+    func harmful() throws {
+        let harms: [(RolloutStage.Harm, String)] = [
+            (.fails(0.05), "requests failed"), (.refuses(0.2), "were refused"), (.slows(0.5), "took more than"),
+            (.getsNoRequests, "0 requests came"), (.losesBackend, "backends down"),
+        ]
+        for (harm, words) in harms {
+            var stage = RolloutStage()
+            stage.harms["bad"] = harm
+            try stage.begin("good", watch: 0)
+            stage.settle()
+            let begun = stage.seconds
+            try stage.begin("bad")
+            stage.settle()
+            #expect(
+                stage.current?.state == .rejected && stage.current?.reasons.first?.contains(words) == true,
+                "\(harm)"
+            )
+            #expect(stage.hosts(thatServed: "bad").count == 1 && stage.served == ["good"] && stage.seconds - begun < 70)
+        }
+    }
+
+    @Test("without enough requests nothing is passed")
+    func idle() throws {
+        var stage = RolloutStage(traffic: .init(rate: 0.2))
+        try stage.begin("unknown")
+        stage.settle()
+        #expect(stage.current?.state == .abandoned && stage.served == [""])
+        #expect(stage.current?.reasons.first?.contains("too few to judge") == true)
+    }
+
+    @Test("a host without the key is left out, and a second command is refused while one runs")
+    func others() throws {
+        var stage = RolloutStage()
+        stage.nodes["a"]?.standing.takesPart = false
+        try stage.begin("good", watch: 5)
+        #expect(throws: RolloutMachine.Refusal.self) { try stage.begin("other", at: "b") }
+        stage.settle()
+        #expect(stage.hosts(thatServed: "good") == ["b", "c"])
+    }
+
+    @Test("the book keeps ten rollouts and the one that is served, and is read as it was written")
+    func book() throws {
+        var stage = RolloutStage()
+        stage.harms["bad"] = .isInvalid(host: "a")
+        for hash in ["good"] + repeatElement("bad", count: 15) {
+            try stage.begin(hash, watch: 0)
+            stage.settle()
+        }
+        let book = try #require(stage.nodes["b"]).machine.book
+        #expect(book.rollouts.map(\.edition.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
+        #expect(Packer.value(RolloutBook.self, in: Packer.bytes(book)) == book && stage.served == ["good"])
+    }
+}

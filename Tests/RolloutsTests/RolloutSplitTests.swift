@@ -1,0 +1,106 @@
+import Testing
+
+@testable import Rollouts
+
+/// All nodes here have clocks that differ by up to two hours.
+@Suite struct RolloutSplitTests {
+    private static let zones = ["x", "x", "y", "y"]
+
+    @Test(
+        "whichever node dies in whichever step, the others come to one configuration, and it follows when it is back",
+        arguments: 0...4
+    )
+    func deaths(step: Int) throws {
+        for victim in ["a", "b", "c", "d"] {
+            var stage = RolloutStage(zones: Self.zones)
+            try stage.begin("good", watch: 12)
+            stage.run { $0.current?.step == step }
+            let isFirst = stage.current?.steps[0].hosts == [victim] && step <= 1
+            let isWatched = step > 0 && stage.current?.steps[step - 1].hosts == [victim]
+            stage.nodes[victim]?.isAlive = false
+            stage.settle()
+            #expect(stage.served.count == 1)
+            // A host that dies with the new configuration may have died of it.
+            if isFirst { #expect(stage.served == [""]) } else if !isWatched { #expect(stage.served == ["good"]) }
+            let served = stage.served
+            stage.restart(victim)
+            stage.settle()
+            #expect(stage.served == served, "\(victim)")
+        }
+    }
+
+    @Test("of two that begin at once, one holds everywhere")
+    func twoAtOnce() throws {
+        for seed in RolloutStage.seeds(5) {
+            var stage = RolloutStage(zones: Self.zones, seed: seed)
+            for name in stage.names { stage.nodes[name]?.side = name < "c" ? 0 : 1 }
+            try stage.begin("one", at: "a", watch: 6, isAnnounced: false)
+            try stage.begin("other", at: "d", watch: 6, isAnnounced: false)
+            for name in stage.names { stage.nodes[name]?.side = 0 }
+            stage.settle()
+            #expect(stage.served == ["one"] || stage.served == ["other"], "seed \(seed)")
+        }
+    }
+
+    @Test("after a split the higher number holds, and of equal numbers that of the larger side", arguments: [1, 2])
+    func rule(rolloutsOfSmallSide: Int) throws {
+        var stage = RolloutStage(zones: Self.zones)
+        stage.nodes["a"]?.side = 1
+        try stage.begin("large", at: "b", watch: 0)
+        for _ in 0..<rolloutsOfSmallSide {
+            try stage.begin("small", at: "a", watch: 0)
+            stage.settle()
+        }
+        #expect(stage.served == ["small", "large"])
+        stage.nodes["a"]?.side = 0
+        stage.settle()
+        #expect(stage.served == [rolloutsOfSmallSide == 1 ? "large" : "small"])
+    }
+
+    @Test("what one side has rejected goes back on the side that has completed it")
+    func rejectionHolds() throws {
+        var stage = RolloutStage(zones: Self.zones)
+        try stage.begin("new", watch: 0)
+        stage.run { $0.current?.step == 2 }
+        stage.nodes["d"]?.side = 1
+        _ = stage.nodes["d"]?.machine.takeBack(by: "ops", clock: 1)
+        stage.settle()
+        #expect(stage.served == ["new", ""])
+        stage.nodes["d"]?.side = 0
+        stage.settle()
+        #expect(stage.served == [""])
+    }
+
+    @Test("after any splits, deaths and commands, all hosts serve one configuration, and no harmful one")
+    func disorder() {
+        for seed in RolloutStage.seeds(12) {
+            var stage = RolloutStage(zones: Self.zones + ["z"], seed: seed)
+            // A member of an earlier release is asked nothing.
+            stage.nodes["e"]?.side = -1
+            let names = ["a", "b", "c", "d"]
+            for round in 0..<30 {
+                let name = names[stage.draw(below: 4)]
+                switch stage.draw(below: 6) {
+                case 0:
+                    let side = stage.draw(below: 2)
+                    stage.nodes[name]?.side = side
+                case 1: stage.nodes[name]?.isAlive = false
+                case 2, 3: stage.restart(name)
+                default:
+                    guard stage.nodes[name]?.isAlive == true else { continue }
+                    if round.isMultiple(of: 3) { stage.harms["\(round)"] = .fails(0.5) }
+                    try? stage.begin("\(round)", at: name, watch: 8, isAnnounced: round.isMultiple(of: 2))
+                }
+                for _ in 0..<stage.draw(below: 10) { stage.tick() }
+            }
+            for name in names {
+                if stage.nodes[name]?.isAlive == false { stage.restart(name) }
+                stage.nodes[name]?.side = 0
+            }
+            stage.settle()
+            let served = Set(names.map { stage.nodes[$0]?.standing.serves })
+            #expect(served.count == 1 && stage.harms[served.first??.hash ?? ""] == nil, "seed \(seed): \(served)")
+            #expect(stage.nodes["e"]?.history == [])
+        }
+    }
+}
