@@ -38,17 +38,7 @@ declare -A PID GOSSIP
 
 # Runs a group of support/http3/cases.py, and counts its lines: cases GROUP ARGUMENT...
 cases() {
-    local status=0
-    "$PYTHON_HOME/bin/python" -B "$SUPPORT/http3/cases.py" "$WORK" "$@" >"$WORK/$1.lines" || status=$?
-    count_lines "$1" "$status"
-}
-
-count_lines() {
-    local verdict text
-    while read -r verdict text; do
-        if [[ $verdict == ok ]]; then pass "$text"; else fail "$text"; fi
-    done <"$WORK/$1.lines"
-    if (($2 != 0)); then fail "the checks of $1 came to their end (status $2)"; fi
+    run_checks "$1" "$PYTHON_HOME/bin/python" -B "$SUPPORT/http3/cases.py" "$WORK" "$@"
 }
 
 # make_certificate FILE NAME OPENSSL-OPTION...

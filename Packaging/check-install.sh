@@ -144,10 +144,6 @@ check_fresh() {
     expect_answer "over IPv6, too" 'http://[::1]/' '^(200|503)$'
 }
 
-not() {
-    ! "$@"
-}
-
 # expect_answer NAME URL PATTERN
 expect_answer() {
     local got

@@ -42,6 +42,10 @@ expect_status() {
     expect "$name (got $got)" test "$got" = "$wanted"
 }
 
+not() {
+    ! "$@"
+}
+
 matches() {
     [[ $1 =~ $2 ]]
 }
@@ -120,6 +124,26 @@ on_each() {
             tail -n 40 "$output" >&2
         fi
     done
+}
+
+# Runs a program that prints a line for each of its checks, and counts them: run_checks NAME COMMAND...
+run_checks() {
+    local status=0
+    "${@:2}" >"$WORK/$1.lines" || status=$?
+    count_lines "$1" "$status"
+}
+
+# Counts the lines in WORK/NAME.lines of a program that has ended with a status: count_lines NAME STATUS
+count_lines() {
+    local verdict text
+    while read -r verdict text; do
+        case $verdict in
+            ok) pass "$text" ;;
+            slow) printf 'slow    %s\n' "$text" ;;
+            *) fail "$text" ;;
+        esac
+    done <"$WORK/$1.lines"
+    if (($2 != 0)); then fail "the checks of $1 came to their end (status $2)"; fi
 }
 
 # Prints the number of checks that passed and failed; fails when one has failed.
