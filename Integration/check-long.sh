@@ -33,6 +33,7 @@ step "speed at a glance" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
 step "times of a cluster" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
 step "times of the page" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
 step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
+step "what bans cost" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
 step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$APUS_RELEASED"

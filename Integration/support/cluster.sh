@@ -37,6 +37,11 @@ make_key() {
     (umask 077 && "$APUS" keygen >"$WORK/cluster.key")
 }
 
+# Runs a command of apus against a node. at NODE COMMAND...
+at() {
+    "$APUS" "${@:2}" --admin "unix:$WORK/$1.sock"
+}
+
 # The state of member $2 as node $1 sees it: alive, suspect, dead, left, or nothing.
 member_state() {
     admin "$1" /v1/members | jq --raw-output --arg name "$2" '.members[] | select(.name == $name) | .state'
