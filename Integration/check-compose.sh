@@ -120,6 +120,8 @@ broken_newcomers() { configuration 's/critical: true/critical: false/'; }
 broken_clone() { configuration 's/level: info/level: critical/'; }
 # Of a service's containers only the first is used.
 broken_scaled_service() { configuration 's/\["app:8000"\]/[{address: "app:8000", addresses: one}]/'; }
+# Without a key nodes tell one another nothing of clients.
+broken_bans() { broken_https; }
 
 # Starts all hosts, since scenarios may have stopped some: faults are written to the hosts' disks.
 start_hosts() {

@@ -15,6 +15,11 @@ package struct ApusHost: Sendable, Hashable {
     /// Host 3.
     package static let third = ApusHost(number: 3)
 
+    /// Stops a host's nodes.
+    ///
+    /// systemctl only waits for the units that it is given. A socket that stays open would start a node at the front's next probe.
+    private static let stop = "systemctl stop apus.target 'apus@*.service' 'apus-*.socket'"
+
     /// The short name of its container, which is also its host name.
     package var container: String { "host\(number)" }
     /// Its address in the network of the backends.
@@ -68,11 +73,23 @@ package struct ApusHost: Sendable, Hashable {
     /// - Parameter change: Called while no node runs.
     /// - Throws: What `change` throws, or ``Command/Failure`` when the nodes do not end or start.
     package func rejoin(after change: (ApusHost) async throws -> Void) async throws {
-        // systemctl only waits for the units that it is given. A socket that stays open would start a node at the front's next
-        // probe.
-        try await shell("systemctl stop apus.target 'apus@*.service' 'apus-*.socket'")
+        try await shell(Self.stop)
         try await change(self)
         try await shell("systemctl start apus.target")
+    }
+
+    /// Starts the nodes of all hosts anew with another configuration, and without bans and rollouts of earlier runs.
+    ///
+    /// - Parameter script: What `sed` makes that configuration by, of the scene's.
+    /// - Throws: ``Command/Failure`` when the nodes do not end or start.
+    package static func restartAll(changing script: String) async throws {
+        try await together(all) { try await $0.shell(stop) }
+        try await together(all) { host in
+            try await host.shell(
+                "set -e; rm -rf /var/lib/apus/bans-* /var/lib/apus/rollouts-*; "
+                    + "sed '\(script)' /opt/scene/apus.yaml >/etc/apus/apus.yaml; systemctl start --no-block apus.target"
+            )
+        }
     }
 
     /// The log messages of its nodes since a moment.

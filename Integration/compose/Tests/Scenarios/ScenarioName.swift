@@ -26,6 +26,7 @@ enum ScenarioName: String, CaseIterable {
     case newcomers = "newcomers"
     case clone = "clone"
     case scaledService = "scaled-service"
+    case bans = "bans"
 
     /// Whether this run includes it: those that the environment names, or all.
     var isChosen: Bool {

@@ -1,0 +1,41 @@
+import Foundation
+import Scene
+import Testing
+
+extension Scenarios {
+    /// 200 clients come by an uneven front; the three that misbehave are refused by every host within a second, and nobody else is.
+    @Test(.scenario(.bans), .enabled(if: ScenarioName.bans.isChosen), .timeLimit(.minutes(3)))
+    func bans() async throws {
+        struct Crowd: Decodable {
+            var honest: [String: Int]
+            var served: [String: [String: Int?]]
+        }
+        let scenario = Scenario.current
+        try await ApusHost.restartAll(
+            changing: #"s|^    socket: http$|&\n    ban: [{counts: [refusals, 404], count: 12}, {paths: [/.env]}]|; "#
+                + #"s|^      - match: {path_prefix: /hashed}|      - {match: {path: /closed}, respond: {status: 403}}\n"#
+                + #"      - {match: {path: /nothing}, pool: split}\n&|"#
+        )
+        try await Scene.awaitWhole()
+        try await Front.setWeights([8, 3, 1])
+        let text = try await Docker.run(
+            in: "front",
+            ["python3", "/opt/scene/crowd.py"] + ApusHost.all.map(\.frontAddress)
+        )
+        let crowd = try JSONDecoder().decode(Crowd.self, from: Data(text.utf8))
+        scenario.figure(
+            "197 clients got \(crowd.honest.sorted { $0.key < $1.key }.map { "\($1) × \($0)" }.joined(separator: ", "))"
+        )
+        scenario.expect(Set(crowd.honest.keys) == ["200", "404"], "clients that behave were refused")
+        scenario.expect(crowd.served.count == 3, "\(crowd.served.count) clients have misbehaved")
+        for (client, hosts) in crowd.served.sorted(by: { $0.key < $1.key }) {
+            let times = hosts.values.compactMap(\.self)
+            scenario.expect(times.count == ApusHost.all.count, "\(client) was refused by \(times.count) hosts")
+            scenario.expect("the ban of \(client)", took: .milliseconds(times.max() ?? 0), within: .seconds(1))
+        }
+        let counts = try await together(Instance.all) { try await $0.counter("apus_bans") }
+        scenario.expect(counts.allSatisfy { $0 == 3 }, "nodes have \(counts) bans")
+        // Bans hold without rules too, so they would outlast the scenario.
+        try await ApusHost.restartAll(changing: "")
+    }
+}
