@@ -122,6 +122,11 @@ broken_clone() { configuration 's/level: info/level: critical/'; }
 broken_scaled_service() { configuration 's/\["app:8000"\]/[{address: "app:8000", addresses: one}]/'; }
 # Without a key nodes tell one another nothing of clients.
 broken_bans() { broken_https; }
+# No host is watched before the next one follows.
+broken_rollout() {
+    # shellcheck disable=SC2016
+    shim host2 apus 'if [ "$1" = rollout ]; then set -- "$@" --watch 0s; fi; exec /usr/bin/apus "$@"'
+}
 
 # Starts all hosts, since scenarios may have stopped some: faults are written to the hosts' disks.
 start_hosts() {

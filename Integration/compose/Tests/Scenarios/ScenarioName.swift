@@ -27,6 +27,7 @@ enum ScenarioName: String, CaseIterable {
     case clone = "clone"
     case scaledService = "scaled-service"
     case bans = "bans"
+    case rollout = "rollout"
 
     /// Whether this run includes it: those that the environment names, or all.
     var isChosen: Bool {

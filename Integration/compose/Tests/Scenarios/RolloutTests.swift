@@ -1,0 +1,92 @@
+import Foundation
+import Scene
+import Testing
+
+extension Scenarios {
+    /// Rolls out under load: a good configuration, one with a syntax error, one that one host cannot take, and one that makes a
+    /// request in twenty fail.
+    @Test(.scenario(.rollout), .enabled(if: ScenarioName.rollout.isChosen), .timeLimit(.minutes(5)))
+    func rollout() async throws {
+        let scenario = Scenario.current
+        try await ApusHost.restartAll(
+            changing:
+                #"/^listeners:/,/^health:/{/^health:/!d}; s|^admin: .*|rollout: true\nadmin: {address: ["0.0.0.0:9911", "unix:/run/apus/admin.sock"]}|"#
+        )
+        try await eventually("all nodes have joined", within: .seconds(30)) {
+            try await together(Instance.all) { try await $0.members().count { $0.state == "alive" } }.allSatisfy {
+                $0 == 6
+            }
+        }
+        let first = try await Self.rollOut("")
+        scenario.expect(first.hasSuffix("status 0"), "the first rollout said \(first)")
+        try await Scene.awaitWhole()
+        try await Self.rollOutHarmless(scenario)
+        try await Self.rollOutHarmful(scenario)
+    }
+
+    /// Rolls `site.yaml` out from host 2 with a change by `sed`; returns what the command said, and its status.
+    private static func rollOut(_ change: String, _ options: String = "") async throws -> String {
+        try await ApusHost.second.shell(
+            "cd /srv && sed '\(change)' /opt/scene/site.yaml >site.yaml && "
+                + "apus rollout site.yaml \(options) --admin unix:/run/apus/admin-2.sock 2>&1; echo status $?",
+            within: .seconds(150)
+        )
+    }
+
+    private static func rollOutHarmless(_ scenario: Scenario) async throws {
+        var done = Date.distantFuture
+        let result = try await scenario.under(rate: 200, title: "a good rollout, and two that are refused") { load in
+            scenario.record.mark("good")
+            let good = try await rollOut("s/73.21:/73.23:/", "--watch 15s")
+            scenario.expect(good.hasSuffix("status 0"), "a good one said \(good)")
+            done = Date()
+
+            scenario.record.mark("refused")
+            let syntax = try await rollOut("s/weight: 5}/weight: 5/")
+            scenario.expect(
+                syntax.contains("site.yaml:7:") && syntax.hasSuffix("status 1"),
+                "a syntax error said \(syntax)"
+            )
+            try await together([ApusHost.first, .second]) { try await $0.shell("mkdir -p /etc/apus/shared/www") }
+            let lacking = try await rollOut(
+                #"s|^    routes:|&\n      - {match: {path: /www}, files: /etc/apus/shared/www}|"#
+            )
+            let errors = lacking.split(separator: "\n").filter { $0.contains("error:") }
+            scenario.figure("of a folder that one host lacks: \(errors.joined())")
+            let isNamed = errors.count == 1 && errors[0].hasPrefix("host3-1, host3-2: site.yaml:7:")
+            scenario.expect(
+                isNamed && lacking.hasSuffix("no host has taken it\nstatus 1"),
+                "a folder that one host lacks said \(lacking)"
+            )
+            try await load.wait(forMore: 200)
+        }
+        scenario.expect(result.failures.isEmpty, result.failureText)
+        let backends = Set(result.between(done).requests.map(\.backend))
+        scenario.expect(backends == ["b2", "b3"], "after the good one requests went to \(backends.sorted())")
+    }
+
+    private static func rollOutHarmful(_ scenario: Scenario) async throws {
+        try await Backend.programs[3].tell("fail")
+        var back = Date.distantFuture
+        let result = try await scenario.under(rate: 200, title: "a rollout that makes one request in twenty fail") {
+            load in
+            let begin = ContinuousClock.now
+            let said = try await rollOut(#"s/73.21:/73.23:/; $s/73.22:/73.24:/"#)
+            scenario.expect("taking it back", took: begin.duration(to: .now), within: .seconds(120))
+            back = Date()
+            scenario.record.mark("taken back")
+            scenario.figure(
+                String(said.split(separator: "\n").first { $0.contains("requests failed") } ?? "no figures")
+            )
+            scenario.expect(
+                said.contains("requests failed") && said.hasSuffix("status 1"),
+                "a harmful one said \(said)"
+            )
+            try await load.wait(forMore: 600)
+        }
+        let hosts = LoadResult(requests: result.failures).hosts
+        scenario.expect(hosts.count == 1, "clients of \(hosts.sorted()) met it")
+        scenario.expect(result.failures.allSatisfy { $0.backend == "b4" }, "other requests have failed, too")
+        scenario.expect(result.between(back).failures.isEmpty, "requests have failed after it was taken back")
+    }
+}
