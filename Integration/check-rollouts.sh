@@ -1,0 +1,243 @@
+#!/usr/bin/env bash
+# Checks `apus rollout` on real nodes that count as hosts of their own, under load. One line a check.
+#
+#   APUS       the program to check; default: built from this repository
+#   APUS_KEEP  set it to keep the folder with configurations and logs
+set -euo pipefail
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+
+require_packages "${APUS_PEER_PACKAGES[@]}" chromium chromium-driver
+build_apus
+# shellcheck source-path=SCRIPTDIR source=support/servers.sh
+source "$APUS_ROOT/Integration/support/servers.sh"
+# shellcheck source-path=SCRIPTDIR source=support/checks.sh
+source "$SUPPORT/checks.sh"
+# shellcheck source-path=SCRIPTDIR source=support/cluster.sh
+source "$SUPPORT/cluster.sh"
+
+declare -A PID GOSSIP ADMIN WEB SPARE
+SITE=$WORK/site
+TAKES_PART="rollout: {folder: \"$WORK/shared\", token_file: \"$WORK/rollout.token\"}"
+
+# Starts a node without waiting for it; $2 replaces its key `rollout`. start_host NAME [LINE]
+start_host() {
+    mkdir -p "$WORK/state-$1"
+    cat >"$WORK/$1.yaml" <<YAML
+node: {name: $1, host: host-$1, threads: 1, state_directory: "$WORK/state-$1"}
+cluster: {address: "127.0.0.1:${GOSSIP[$1]}", join: ["127.0.0.1:${GOSSIP[a]}", "127.0.0.1:${GOSSIP[b]}"], key_file: "$WORK/cluster.key"}
+admin: {address: ["127.0.0.1:${ADMIN[$1]}", "unix:$WORK/$1.sock"]}
+log: {level: info}
+${2:-$TAKES_PART}
+YAML
+    start "$1" env "APUS_SHARED_WEB=${WEB[$1]}" "APUS_SHARED_SPARE=${SPARE[$1]}" "$APUS" run --config "$WORK/$1.yaml"
+    PID[$1]=$STARTED
+}
+
+# Writes the shared configuration, whose map gives a word for /word. write_site WORD [LAST-ROUTE [FURTHER-LISTENER]]
+write_site() {
+    mkdir -p "$SITE/pools"
+    echo "/word $1" >"$SITE/words.map"
+    echo "<p>lost by $1" >"$SITE/lost.html"
+    echo "pools: {web: {backends: [\"127.0.0.1:$BACKEND\"]}, dead: {passive_health: off, backends: [\"127.0.0.1:$DEAD\"]}}" >"$SITE/pools/all.yaml"
+    cat >"$SITE/site.yaml" <<YAML
+include: [pools/*.yaml]
+maps: {words: {key: "\${path}", exact: words.map}}
+drain: {notice: 0s, deadline: 2s}
+listeners:
+  web:
+    address: "\${env:APUS_SHARED_WEB}"
+    error_pages: {404: lost.html}
+    intercept_errors: [404]
+    routes:
+      - {match: {path: /word}, respond: {body: "\${map:words}"}}
+      - ${2:-pool: web}
+  ${3:-}
+YAML
+}
+
+# Runs `apus rollout`; SAID has what it printed, and its status in the last line. roll NODE ARGUMENT...
+roll() {
+    SAID=$(cd "$SITE" && { at "$1" rollout "${@:2}" 2>&1 && echo "status 0" || echo "status $?"; })
+}
+
+# expect_said NAME PATTERN
+expect_said() {
+    if matches "$SAID" "$2"; then pass "$1"; else fail "$1: $SAID"; fi
+}
+
+# Whether each of the nodes gives a word. all_say WORD NODE...
+all_say() {
+    local node
+    for node in "${@:2}"; do [[ $(curl --silent --max-time 5 "http://${WEB[$node]}/word") == "$1" ]] || return 1; done
+}
+
+# The line of a host's own file by which it serves a site. own_site NAME
+own_site() {
+    echo "listeners: {web: {address: \"${WEB[$1]}\", routes: [{respond: {body: own}}]}}"
+}
+
+start_cluster() {
+    local name
+    start_backend backend
+    BACKEND=$PORT DEAD=$(free_port)
+    make_key
+    (umask 077 && "$APUS" keygen >"$WORK/rollout.token")
+    for name in a b c d new; do
+        GOSSIP[$name]=$(free_port) ADMIN[$name]=$(free_port) WEB[$name]=127.0.0.1:$(free_port) SPARE[$name]=127.0.0.1:$(free_port)
+    done
+    SPARE[c]=127.0.0.1:$BACKEND
+    for name in a b; do start_host "$name"; done
+    start_host c "$TAKES_PART"$'\n'"$(own_site c)"
+    start_host d "$(own_site d)"
+    wait_until 20 all_see 4 a b c d || die "the nodes do not find each other: $(tail -n 3 "$WORK/a.log")"
+    wait_until 20 all_understand || die "the nodes do not answer each other: $SAID"
+}
+
+all_understand() {
+    local name
+    for name in a b c d; do
+        roll "$name" list
+        ! matches "$SAID" 'earlier|no answer|status [^0]' || return 1
+    done
+}
+
+check_first() {
+    expect "a host without a configuration is not ready" not is_ready a 2>/dev/null
+    write_site one
+    # The site of c moves out of its own file, as the manual says.
+    sed -i '/^listeners:/d' "$WORK/c.yaml"
+    start command "$APUS" rollout "$SITE/site.yaml" --watch 1h --admin "unix:$WORK/a.sock"
+    expect "a host that serves takes it first" wait_until 20 all_say one c
+    roll a back
+    expect "it goes back to what it had, though its own file has lost that" all_say own c
+    roll d site.yaml --watch 0s --note first
+    expect_said "the first rollout, from a host that takes none, lists that host" 'not touched: d on host-d.*2: done.status 0'
+    expect "an include and a map have come along" all_say one a b c
+    expect "and an error page" matches "$(curl --silent --header 'Accept: text/html' "http://${WEB[c]}/missing")" 'lost by one'
+    expect "the host without the key is not touched" all_say own d
+    wait_until 10 all_know_ready 4 a b c || die "the hosts do not become ready"
+}
+
+check_refusals() {
+    write_site two 'pool: wbe'
+    roll a site.yaml
+    expect_said "an error is told with nodes, file, line and remedy" 'a, b, c: site.yaml:11:[0-9]+: error: .*web.*no host has taken it.status 1'
+    # shellcheck disable=SC2016 # for the nodes
+    write_site two '' 'spare: {address: "${env:APUS_SHARED_SPARE}", pool: web}'
+    roll a site.yaml
+    expect_said "a port that is taken on one host names that one" '[^ ]c: site.yaml:12:.*cannot be bound.*free it.*status 1'
+    write_site two "{files: \"$WORK/shared/www\"}"
+    roll a site.yaml
+    expect_said "so is a folder that is missing" 'site.yaml:11: error: .*www: No such file.*status 1'
+    write_site two "{respond: {body: \"\${file:$WORK/cluster.key}\"}}"
+    roll a site.yaml
+    expect_said "it cannot serve the cluster's key" 'names files below.*status 1'
+    expect "nobody has taken any of them" all_say one a b c
+}
+
+check_under_load() {
+    local name loads=()
+    echo 'function delay() return 10 end' >"$WORK/pause.lua"
+    for name in a b c; do
+        start "wrk-$name" wrk --threads 1 --connections 4 --duration 300s --timeout 10s --script "$WORK/pause.lua" "http://${WEB[$name]}/small"
+        loads+=("$STARTED")
+    done
+    write_site two
+    roll b site.yaml --watch 6s --note 'a <second> one'
+    expect_said "a good one goes from host to host" 'step 1 of 3: host-..*step 3 of 3.*7: done.status 0'
+    expect "all serve it" all_say two a b c
+    write_site bad 'pools: [{pool: web, weight: 19}, {pool: dead, weight: 1}]'
+    roll b site.yaml
+    expect_said "one that fails a request in twenty is taken back, with figures" 'host-.: [0-9]+ of [0-9]+ requests failed, .* %.*hosts serve 7 again.status 1'
+    expect "all serve the one before" all_say two a b c
+    kill -INT "${loads[@]}" && wait "${loads[@]}"
+    expect "clients of one host alone have met a failure" test "$(grep --files-with-matches 'Non-2xx' "$WORK"/wrk-?.log | wc -l)" = 1
+    expect "and no connection has failed" not grep 'Socket errors' "$WORK"/wrk-?.log
+}
+
+check_history() {
+    roll c list
+    expect_said "list has who and why" "7 \* +done .* ${SUDO_USER:-.*} +a <second> one"
+    roll c diff
+    expect_said "diff compares with the one before" 'words.map.*-/word one.\+/word two'
+    roll d show 2 --file words.map
+    expect_said "show prints a file of an earlier one" '^/word one.status 0'
+    roll c back
+    expect "back returns to the one before" all_say one a b c
+
+    write_site three
+    start command "$APUS" rollout "$SITE/site.yaml" --watch 1h --admin "unix:$WORK/a.sock"
+    wait_until 20 grep 'step 1' "$WORK/command.log" || fail "no step begins: $(<"$WORK/command.log")"
+    roll b site.yaml
+    expect_said "a second one is refused while it runs" 'is running.*status 1'
+    roll b back
+    expect_said "back ends it" 'taken back by .*status 0'
+    expect "and its host returns" all_say one a b c
+}
+
+check_access() {
+    local port=127.0.0.1:${ADMIN[a]} path
+    for path in rollouts rollouts/files; do
+        expect_status "a port that takes commands without a token does not show /v1/$path" 401 "http://$port/v1/$path"
+    done
+    expect_status "nor does one of a host without rollout.token_file" 403 "http://127.0.0.1:${ADMIN[d]}/v1/rollouts"
+    expect "it takes no rollout" not "$APUS" rollout "$SITE/site.yaml" --admin "$port" 2>/dev/null
+    expect "its page has versions and no texts" matches "$(curl --silent "http://$port/v1/cluster" | jq --compact-output \
+        '[.rollouts.settled, ([.rollouts.rollouts[] | .note // .by // .reasons // empty] | length)]')" '^\[9,0\]$'
+    start command "$APUS" rollout "$SITE/site.yaml" --watch 3s --requests 0 --admin "$port" --token-file "$WORK/rollout.token"
+    wait_until 20 grep 'step 1' "$WORK/command.log" || fail "no step begins: $(<"$WORK/command.log")"
+    kill_group "$STARTED"
+    expect "with the token it does, and the cluster finishes without the command" wait_until 60 is_done three
+    start_driver
+    run_checks page python3 -B "$SUPPORT/rollout_page.py" "$DRIVER" "$WORK" "http://$port/" 11
+}
+
+is_done() {
+    all_say "$1" a b c && admin a /v1/rollouts | jq --exit-status '.rollouts[0].state == "done"'
+}
+
+# Whether a node gives a word as soon as it is ready. is_ready_with NODE WORD
+is_ready_with() {
+    wait_until 60 is_ready "$1" && all_say "$2" "$1"
+}
+
+check_absence() {
+    local name
+    terminate "${PID[c]}" 30
+    write_site four
+    roll a site.yaml --watch 0s
+    start_host c
+    expect "a host that was away has it before it is ready" is_ready_with c four
+    start_host new
+    expect "so has a new one" is_ready_with new four
+    terminate "${PID[new]}" 30
+    for name in a b c d; do kill_group "${PID[$name]}"; done
+    start_host b
+    expect "one that starts without the others has it from its disk" is_ready_with b four
+    for name in a c; do start_host "$name"; done
+    wait_until 30 all_know_ready 3 a b c || die "the nodes do not find each other"
+}
+
+check_size() {
+    local begin=$SECONDS
+    write_site five
+    awk 'BEGIN { for (n = 0; n < 60000; n++) printf "/%d %01060d\n", n, n }' >>"$SITE/words.map"
+    roll a site.yaml --watch 0s
+    expect_said "a map of $(stat --format=%s "$SITE/words.map") bytes comes along ($((SECONDS - begin)) s)" 'done.status 0'
+    expect "all serve it" all_say five a b c
+    expect "no member has been taken for failed" all_see 3 a b c
+    head -c 5000000 /dev/zero >>"$SITE/words.map"
+    roll a site.yaml
+    expect_said "more than 64 MiB are refused" 'too much.*status 1'
+}
+
+start_cluster
+check_first
+check_refusals
+check_under_load
+check_history
+check_access
+check_absence
+check_size
+summarize
