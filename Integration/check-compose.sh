@@ -120,6 +120,11 @@ broken_newcomers() { configuration 's/critical: true/critical: false/'; }
 broken_clone() { configuration 's/level: info/level: critical/'; }
 # Of a service's containers only the first is used.
 broken_scaled_service() { configuration 's/\["app:8000"\]/[{address: "app:8000", addresses: one}]/'; }
+# The node does not reach the engine.
+broken_labels() {
+    docker exec apus-compose-by-labels sed -i 's|docker: {|&url: "http://127.0.0.1:1", |' /opt/scene/by-labels.yaml
+    docker restart -t 1 apus-compose-by-labels >/dev/null
+}
 # Without a key nodes tell one another nothing of clients.
 broken_bans() { broken_https; }
 # No host is watched before the next one follows.
@@ -148,6 +153,10 @@ mend() {
     if ! docker exec apus-compose-front grep --quiet send-proxy-v2 /opt/scene/haproxy.cfg; then
         docker exec apus-compose-front sed -i '/^    default-server/s/$/ send-proxy-v2/' /opt/scene/haproxy.cfg
         docker restart -t 1 apus-compose-front >/dev/null
+    fi
+    if docker exec apus-compose-by-labels grep --quiet 'url: ' /opt/scene/by-labels.yaml; then
+        docker exec apus-compose-by-labels sed -i 's|url: "[^"]*", ||' /opt/scene/by-labels.yaml
+        docker restart -t 1 apus-compose-by-labels >/dev/null
     fi
     if docker exec apus-compose-own-front grep --quiet 'interval: 60s' /opt/scene/own-front.yaml; then
         docker exec apus-compose-own-front sed -i 's/interval: 60s/interval: 250ms/' /opt/scene/own-front.yaml

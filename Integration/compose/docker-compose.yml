@@ -83,6 +83,19 @@ services:
       front: {ipv4_address: 10.231.71.30}
       control: {ipv4_address: 10.231.74.30}
 
+  # A node without a front that serves `app` by its labels; only the scenario `labels` uses it.
+  by-labels:
+    image: apus-compose-host
+    container_name: apus-compose-by-labels
+    hostname: by-labels
+    entrypoint: [apus, run, --config, /opt/scene/by-labels.yaml]
+    stop_grace_period: 1s
+    volumes: ["/var/run/docker.sock:/run/docker.sock"]
+    networks:
+      public: {ipv4_address: 10.231.70.31}
+      backends: {ipv4_address: 10.231.73.31}
+      control: {ipv4_address: 10.231.74.31}
+
   client:
     image: apus-compose-tools
     container_name: apus-compose-client
@@ -160,6 +173,10 @@ services:
     stop_signal: SIGQUIT
     stop_grace_period: 10s
     networks: [backends]
+    labels:
+      apus.route.match.host: compose.example
+      apus.pool.port: "8000"
+      apus.pool.health_check.path: /health
 
 networks:
   public:

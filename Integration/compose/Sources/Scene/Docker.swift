@@ -7,7 +7,9 @@ package enum Docker {
 
     /// Every container of the scene.
     package static let containers =
-        ApusHost.all.map(\.container) + Backend.all.map(\.container) + ["front", "own-front", "client", "authority"]
+        ApusHost.all.map(\.container) + Backend.all.map(\.container) + [
+            "front", "own-front", "by-labels", "client", "authority",
+        ]
 
     /// Runs a program in a container.
     ///

@@ -91,6 +91,20 @@ package enum Front {
     }
 }
 
+/// The node that serves containers by their labels.
+package enum LabelNode {
+    /// Its address for clients.
+    package static let address = "10.231.70.31"
+
+    /// Its view of the pools.
+    ///
+    /// - Returns: Those of all containers.
+    /// - Throws: When it does not answer.
+    package static func pools() async throws -> [Pool] {
+        try await Web.get(Pools.self, "http://10.231.74.31:9911/v1/pools").pools
+    }
+}
+
 /// Points in time as Docker writes them.
 package enum Moment {
     /// Reads `2026-11-25T21:30:05.123456789Z`.

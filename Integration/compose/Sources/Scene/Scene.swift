@@ -89,7 +89,7 @@ package enum Scene {
                 + "systemctl --no-pager --full status 'apus*'; iptables-save; ss --all --numeric"
             await keep(folder, host.container + ".log") { try await host.shell(journal) }
         }
-        for name in ["front", "own-front", "authority"] + Backend.all.map(\.container) {
+        for name in ["front", "own-front", "by-labels", "authority"] + Backend.all.map(\.container) {
             await keep(folder, name + ".log") { try await Docker.logs(of: name, since: since) }
         }
         for node in Instance.all {

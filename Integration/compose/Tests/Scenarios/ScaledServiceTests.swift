@@ -7,23 +7,40 @@ extension Scenarios {
     /// and no request fails.
     @Test(.scenario(.scaledService), .enabled(if: ScenarioName.scaledService.isChosen), .timeLimit(.minutes(4)))
     func scaledService() async throws {
+        let result = try await Self.scaleService(behind: Front.address) {
+            try await together(Instance.all) { try await $0.pools().filter { $0.name == "app" } }
+        }
+        Scenario.current.expect(result.hosts.count == ApusHost.all.count, "only \(result.hosts.sorted()) served")
+    }
+
+    /// The same at a node that knows the service by the labels of its containers alone.
+    @Test(.scenario(.labels), .enabled(if: ScenarioName.labels.isChosen), .timeLimit(.minutes(4)))
+    func labels() async throws {
+        _ = try await Self.scaleService(behind: LabelNode.address) { [try await LabelNode.pools()] }
+    }
+
+    /// Gives the pools of the service as each node sees them.
+    private typealias ServicePools = @Sendable () async throws -> [[Pool]]
+
+    private static func scaleService(behind address: String, _ pools: @escaping ServicePools) async throws -> LoadResult
+    {
         let scenario = Scenario.current
         try await Docker.scale("app", to: 1)
-        try await Self.awaitContainers(1)
+        try await Self.awaitContainers(1, in: pools)
         var spans: [(count: Int, begin: Date, end: Date)] = []
         // One answer in four takes two seconds: containers that end have some under way.
         let paths = "paths=/app/page,/app/page,/app/page,/app/slow"
-        let result = try await scenario.under(rate: 100, paths, title: "a service has 1 to 4 containers") { load in
+        let title = "a service has 1 to 4 containers"
+        let result = try await scenario.under(rate: 100, paths, title: title, to: address + ":80") { load in
             try await load.wait(forMore: 200)
             for change in [Self.Change.scaled(4), .replaced(4), .scaled(2), .scaled(1)] {
-                try await Self.carryOut(change, scenario)
+                try await Self.carryOut(change, scenario, pools)
                 let begin = Date()
                 try await load.wait(forMore: 400)
                 spans.append((change.count, begin, Date()))
             }
         }
         scenario.expect(result.failures.isEmpty, result.failureText)
-        scenario.expect(result.hosts.count == ApusHost.all.count, "only \(result.hosts.sorted()) served")
         let pages = LoadResult(requests: result.requests.filter { $0.path != 3 })
         scenario.figure("pages: p99 \(Int(pages.percentile(0.99))) ms, at most \(Int(pages.percentile(1))) ms")
         for span in spans {
@@ -33,6 +50,7 @@ extension Scenarios {
             let isEven = least > 0.5 / Double(span.count)
             scenario.expect(isEven, "one of \(span.count) containers got \(Self.percent(least)) of the requests")
         }
+        return result
     }
 
     /// A change that an operator makes to the service.
@@ -50,7 +68,7 @@ extension Scenarios {
         }
     }
 
-    private static func carryOut(_ change: Change, _ scenario: Scenario) async throws {
+    private static func carryOut(_ change: Change, _ scenario: Scenario, _ pools: @escaping ServicePools) async throws {
         let what: String
         switch change {
         case .scaled(let count):
@@ -65,19 +83,17 @@ extension Scenarios {
                 try await Docker.scale("app", to: count)
             }
         }
-        let took = try await awaitContainers(change.count)
+        let took = try await awaitContainers(change.count, in: pools)
         scenario.figure("\(what): on all nodes \(Scenario.text(took)) after Docker was done")
         scenario.record.mark("on all nodes")
     }
 
     /// Waits until all nodes use so many containers of the service, and no other.
     @discardableResult
-    private static func awaitContainers(_ count: Int) async throws -> Duration {
+    private static func awaitContainers(_ count: Int, in pools: @escaping ServicePools) async throws -> Duration {
         // Names are looked up every 10 s at least, and the first checks take a moment.
         try await eventually("all nodes use \(count) containers", within: .seconds(20), every: .milliseconds(100)) {
-            let states = try await together(Instance.all) { node in
-                try await node.pools().filter { $0.name == "app" }.flatMap(\.backends).map(\.state)
-            }
+            let states = try await pools().map { $0.flatMap(\.backends).map(\.state) }
             let isSo = states.allSatisfy { $0 == Array(repeating: "up", count: count) }
             guard isSo else { throw SceneError("they have \(states)") }
             return true

@@ -26,6 +26,7 @@ enum ScenarioName: String, CaseIterable {
     case newcomers = "newcomers"
     case clone = "clone"
     case scaledService = "scaled-service"
+    case labels = "labels"
     case bans = "bans"
     case rollout = "rollout"
 
