@@ -26,6 +26,11 @@ struct AccessKeys: Sendable, Equatable {
             let open = hidden.isEmpty ? nil : Route.AuthenticationMethod.open(hiding: hidden)
             authentication = field.isOff ? open : Self.read(field, key, pools: pools, within: outer.authentication)
         }
+        // Who turns off tokens beside a sign-in does not mean to let everybody in.
+        if given == ["jwt"], section.field("jwt")?.isOff == true, case .openID(var signIn) = outer.authentication {
+            signIn.tokens = nil
+            authentication = .openID(signIn)
+        }
         if given == ["openid", "jwt"], let field = section.field("jwt") {
             let tokens = field.isOff ? nil : Route.Tokens.read(field)
             if case .openID(var signIn) = authentication {
