@@ -41,9 +41,19 @@ extension Route {
     package var openID: OpenID? { if case .openID(let signIn) = authentication { signIn } else { nil } }
 }
 
-extension Configuration {
-    /// Whether people sign in on any listener; the listener's own `openid` counts for routes that are added later.
-    package var hasOpenID: Bool {
-        listeners.contains { $0.access.isOpenID || $0.routes.contains { $0.openID != nil } }
+extension Listener {
+    /// Whether people sign in here; the listener's own `openid` counts for routes that are added later.
+    package var hasOpenID: Bool { access.isOpenID || routes.contains { $0.openID != nil } }
+}
+
+extension Route.Host {
+    /// Whether some name matches both.
+    func overlaps(_ other: Self) -> Bool {
+        switch (self, other) {
+        case (.exact, .exact): self == other
+        case (.exact(let name), .wildcard(let suffix)), (.wildcard(let suffix), .exact(let name)):
+            name.hasSuffix(".\(suffix)")
+        case (.wildcard(let one), .wildcard(let two)): ".\(one)".hasSuffix(".\(two)") || two.hasSuffix(".\(one)")
+        }
     }
 }

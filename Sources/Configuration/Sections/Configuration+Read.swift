@@ -44,7 +44,7 @@ extension Configuration {
             conditions.check(listener, field)
         }
         checkStickyKeys(section, pools: pools, cluster: cluster)
-        Route.OpenID.checkKeys(of: listeners, cluster: cluster)
+        Route.OpenID.check(listeners, cluster: cluster)
         let traces = section.readOptional("traces", Traces.read)
         let certificates = section.readOptional("certificates", Certificates.read)?.suited(
             to: listeners.map(\.listener)

@@ -61,13 +61,37 @@ extension Route.OpenID {
         return url.text
     }
 
-    /// Reports what would make each node of a cluster refuse the cookies of the others.
-    static func checkKeys(of listeners: [(listener: Listener, field: Field)], cluster: Configuration.Cluster?) {
-        guard cluster?.security == .insecure else { return }
-        for (listener, field) in listeners
-        where listener.access.isOpenID || listener.routes.contains(where: { $0.openID != nil }) {
-            field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
+    /// Reports what is wrong between the sign-ins of listeners and the rest of a file.
+    static func check(_ listeners: [(listener: Listener, field: Field)], cluster: Configuration.Cluster?) {
+        for (listener, field) in listeners where listener.hasOpenID {
+            if cluster?.security == .insecure {
+                field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
+            }
+            if let path = sharedPath(among: listener.routes) {
+                field.fail("two issuers of openid come back to \(path)/callback on one host; give one another path")
+            }
         }
+    }
+
+    /// A path that two providers have on one host, so that one could get the other's codes (RFC 9700 section 4.4.2).
+    private static func sharedPath(among routes: [Route]) -> String? {
+        var hostsOfClients: [Client: Set<Route.Host?>] = [:]
+        for route in routes {
+            guard let client = route.openID?.client else { continue }
+            // Nil stands for all hosts.
+            let hosts: [Route.Host?] = route.match.hosts
+            hostsOfClients[client, default: []].formUnion(hosts.isEmpty ? [nil] : hosts)
+        }
+        func overlap(_ one: Route.Host?, _ other: Route.Host?) -> Bool {
+            guard let one, let other else { return true }
+            return one.overlaps(other)
+        }
+        return hostsOfClients.filter { client, hosts in
+            hostsOfClients.contains { other, others in
+                other.issuer != client.issuer && other.path == client.path
+                    && hosts.contains { host in others.contains { overlap(host, $0) } }
+            }
+        }.map(\.key.path).min()
     }
 }
 

@@ -63,7 +63,8 @@ package final class SignIns: Sendable {
 
     /// Reads the keys for the routes of a configuration that are built next; may block.
     func readKeys(for configuration: Configuration) throws {
-        let secrets = configuration.hasOpenID ? try self.keySource?(configuration).keys.map(\.secret) : nil
+        let isUsed = configuration.listeners.contains(where: \.hasOpenID)
+        let secrets = isUsed ? try self.keySource?(configuration).keys.map(\.secret) : nil
         self.state.withLockedValue { $0.secrets = secrets ?? [] }
     }
 
