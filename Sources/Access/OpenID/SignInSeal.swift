@@ -14,7 +14,9 @@ package struct SignInSeal: Sendable {
     private let codes: [HMACSHA256]
 
     package init(secrets: [SymmetricKey], client: Route.OpenID.Client) {
-        let purpose = Array(([client.issuer, client.id] + client.scopes.sorted()).joined(separator: "\n").utf8)
+        // A route with short sessions must not take the cookies of one with long sessions.
+        let parts = [client.issuer, client.id, "\(client.lifetime.components.seconds)"] + client.scopes.sorted()
+        let purpose = Array(parts.joined(separator: "\n").utf8)
         mark = Base64.text(of: Array(SHA256.hash(purpose).prefix(6)), as: .url)
         codes = secrets.map {
             HMACSHA256(key: HKDFSHA256.key(from: $0, salt: Array("apus openid 1".utf8), info: purpose, count: 32))
