@@ -33,8 +33,6 @@ final class SessionKeeper: Sendable {
     let secrets: [SymmetricKey]
     let table: SharedTable
     private let all: SignIns
-    /// Sessions that this node refreshes, and those that it waits for.
-    private let busy = NIOLockedValueBox<(own: Set<SharedKey>, awaited: Set<SharedKey>)>(([], []))
 
     init(_ provider: Provider, secrets: [SymmetricKey], of all: SignIns) {
         (self.provider, self.secrets, self.all, self.table) = (provider, secrets, all, all.table)
@@ -118,14 +116,14 @@ final class SessionKeeper: Sendable {
     /// Has a session refreshed, by whoever's turn it is, unless this node waits for that already; returns at once.
     func refresh(_ text: [UInt8], id: (high: UInt64, low: UInt64), revision: UInt32, at host: String) {
         let key = Kind.session.key(id)
-        guard self.busy.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
+        guard self.all.busy.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
         Task {
             var request = RefreshRequest()
             (request.mark, request.host, request.text) = (self.seal.mark, host, text)
             let known = await self.all.members?.delegate(request, of: key) ?? self.refreshForMember(request)
             self.table.merge(known ?? [], now: WallClock.milliseconds)
             await self.untilSettled(id, revision: revision, within: .seconds(5))
-            self.busy.withLockedValue { _ = $0.awaited.remove(key) }
+            self.all.busy.withLockedValue { _ = $0.awaited.remove(key) }
         }
     }
 
@@ -139,13 +137,13 @@ final class SessionKeeper: Sendable {
         guard let session = self.open(request.text, at: request.host) else { return nil }
         let key = Kind.session.key(session.id)
         // Asked within the lock: a refresh stores its result before it is not busy any more.
-        let isDue = self.busy.withLockedValue {
+        let isDue = self.all.busy.withLockedValue {
             !self.isSettled(session.id, revision: session.revision) && $0.own.insert(key).inserted
         }
         if isDue {
             Task {
                 await self.renew(session, at: request.host)
-                self.busy.withLockedValue { _ = $0.own.remove(key) }
+                self.all.busy.withLockedValue { _ = $0.own.remove(key) }
             }
         }
         return [key, Kind.pause.key(session.id)].compactMap { key in self.table[key].map { KeyedEntry(key, $0) } }

@@ -47,6 +47,8 @@ package final class SignIns: Sendable {
 
     /// What the cluster knows of sessions beyond their cookies; see ``SessionKeeper``.
     package let table = SharedTable(entries: 192_000, bytes: 128 << 20, seed: .random(in: 1 ... .max))
+    /// Sessions that this node refreshes, and those that it waits for; a session may have two keepers around a reload.
+    let busy = NIOLockedValueBox<(own: Set<SharedKey>, awaited: Set<SharedKey>)>(([], []))
     private let keySource: QUICShared.KeySource?
     private let eventLoop: any EventLoop
     private let logger: Logger
