@@ -48,7 +48,8 @@ package struct IssuedTokens: Sendable, Equatable {
             let rules = TokenRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
             claims = try SignedToken(Array(id.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
-            throw .refused(error.text)
+            // A provider may sign with a key before all its servers show that key.
+            throw error == .unknownKey ? .unavailable(error.text) : .refused(error.text)
         }
         guard claims["exp"]?.number != nil, claims["sub"]?.text?.isEmpty == false, let issued = claims["iat"]?.number
         else {
@@ -98,7 +99,9 @@ package struct SignInSession: Packable, Sendable {
             for name in Self.tokenClaims { new.values[name] = nil }
             claims = new.json
         }
-        (revision, refreshToken, idToken) = (revision + 1, tokens.refresh ?? refreshToken, tokens.id ?? idToken)
+        (revision, refreshToken, idToken) = (
+            revision + 1, tokens.refresh ?? refreshToken, new == nil ? idToken : tokens.id ?? idToken
+        )
         let seconds = [tokens.lifetime, expiry].compactMap(\.self).min() ?? 300
         let lifetime = UInt64(min(max(seconds, 2), 86_400) * 1_000)
         if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }

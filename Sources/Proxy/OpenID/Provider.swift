@@ -121,7 +121,9 @@ final class Provider: Sendable {
             place,
             fields: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
         )
-        guard answer.status < 500 else { throw .unavailable("the provider answered \(answer.status) about a person") }
+        guard answer.status < 500, answer.status != 429 else {
+            throw .unavailable("the provider answered \(answer.status) about a person")
+        }
         // Some providers refuse tokens there that are meant for others, and some sign their answer.
         guard answer.status == 200, let more = Claims(json: answer.body) else { return claims }
         guard more["sub"] == claims["sub"] else { throw .refused("the provider has told of another person") }

@@ -242,7 +242,7 @@ final class SignInSteps: Sendable {
                 cause: fault.text
             )
         }
-        let advice = "The service that signs you in does not answer. Please try again in a few minutes."
+        let advice = "The service that signs you in does not answer as it should. Please try again in a few minutes."
         return self.failure(503, "Signing in is not possible right now", advice, again: target, cause: fault.text)
     }
 
