@@ -86,11 +86,7 @@ final class Provider: Sendable {
     func tokens(for grant: ProviderFacts.Pairs) async throws(SignInFault) -> IssuedTokens {
         let facts = try await self.facts()
         do throws(SignInFault) {
-            var answer = try await self.post(facts.token, facts.request(grant))
-            // A provider may name both ways, and take one from each client.
-            if answer.status == 401, let other = facts.withSecretInField {
-                answer = try await self.post(facts.token, other.request(grant))
-            }
+            let answer = try await self.post(grant, to: facts.token, by: facts)
             return try IssuedTokens(status: answer.status, body: answer.body)
         } catch {
             self.tell(error)
@@ -133,7 +129,7 @@ final class Provider: Sendable {
     /// Ends a refresh token, if the provider has a place for that (RFC 7009).
     func revoke(_ token: String) async {
         guard !token.isEmpty, let facts = try? await self.facts(), let place = facts.revocation else { return }
-        _ = try? await self.post(place, facts.request([("token", token), ("token_type_hint", "refresh_token")]))
+        _ = try? await self.post([("token", token), ("token_type_hint", "refresh_token")], to: place, by: facts)
     }
 
     // MARK: Requests
@@ -144,10 +140,17 @@ final class Provider: Sendable {
         return answer.body
     }
 
-    private func post(_ url: String, _ request: (fields: ProviderFacts.Pairs, body: [UInt8])) async throws(SignInFault)
+    private func post(_ pairs: ProviderFacts.Pairs, to url: String, by facts: ProviderFacts) async throws(SignInFault)
         -> HTTPClient.Answer
     {
-        try await self.send(url, method: "POST", fields: request.fields, body: request.body)
+        let request = facts.request(pairs)
+        let answer = try await self.send(url, method: "POST", fields: request.fields, body: request.body)
+        // A provider may name both ways to send the secret, and take one from each client.
+        let isClientRefused =
+            answer.status == 401
+            || answer.status == 400 && Claims(json: answer.body)?["error"] == .text("invalid_client")
+        guard isClientRefused, let other = facts.withSecretInField else { return answer }
+        return try await self.post(pairs, to: url, by: other)
     }
 
     private func send(
