@@ -90,7 +90,7 @@ package struct SignInAttempt: Packable, Sendable, Equatable {
 
     /// The secret of PKCE (RFC 7636).
     package var verifier: String { Base64.text(of: derived("verifier"), as: .url) }
-    package var nonce: String { Base64.text(of: derived("nonce"), as: .url) }
+    package var nonce: String { SignInSession(self, end: 0).nonce }
 
     /// That of the session that it leads to.
     package var id: (high: UInt64, low: UInt64) {

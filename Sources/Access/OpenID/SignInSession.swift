@@ -1,4 +1,6 @@
 package import ApusConfiguration
+import Base
+import Cryptography
 package import Statistics
 
 /// What a provider has given for a code or a refresh token.
@@ -24,7 +26,9 @@ package struct IssuedTokens: Sendable, Equatable {
         func token(_ name: String) -> String? {
             answer[name]?.text.flatMap { !$0.isEmpty && $0.utf8.allSatisfy { (0x20..<0x7F).contains($0) } ? $0 : nil }
         }
-        (id, access, refresh) = (token("id_token"), token("access_token"), token("refresh_token"))
+        // A token of an unknown type must not be used (RFC 6749 section 7.1).
+        let isBearer = (token("token_type") ?? "bearer").lowercased() == "bearer"
+        (id, access, refresh) = (token("id_token"), isBearer ? token("access_token") : nil, token("refresh_token"))
         lifetime = answer["expires_in"].flatMap { $0.number ?? $0.text.flatMap(Double.init) }.flatMap {
             $0 > 0 ? $0 : nil
         }
@@ -35,11 +39,12 @@ package struct IssuedTokens: Sendable, Equatable {
     /// - Parameters:
     ///   - keys: The provider's.
     ///   - client: Whom it must be for.
-    ///   - nonce: What it must have; nil after a refresh.
+    ///   - session: The session that it begins or refreshes.
     ///   - now: Seconds since 1970.
     /// - Returns: What it says.
     /// - Throws: Why it is refused.
-    package func identity(keys: KeySet, client: Route.OpenID.Client, nonce: String?, now: Int) throws(SignInFault)
+    package func identity(keys: KeySet, client: Route.OpenID.Client, for session: SignInSession, now: Int)
+        throws(SignInFault)
         -> Claims
     {
         guard let id else { throw .refused("the provider has sent no ID token") }
@@ -59,7 +64,11 @@ package struct IssuedTokens: Sendable, Equatable {
         guard claims["azp"].map({ $0.text == client.id }) ?? (claims["aud"]?.texts.count == 1) else {
             throw .refused("the token was issued to another client")
         }
-        guard nonce == nil || claims["nonce"]?.text == nonce else { throw .refused("the token is of another sign-in") }
+        // After a refresh it may lack the nonce (section 12.2).
+        let nonce = claims["nonce"]?.text ?? ""
+        guard nonce == session.nonce || nonce.isEmpty && session.revision > 0 else {
+            throw .refused("the token is of another sign-in")
+        }
         return claims
     }
 }
@@ -88,6 +97,9 @@ package struct SignInSession: Packable, Sendable {
 
     /// A session without tokens yet.
     package init(_ attempt: SignInAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
+
+    /// The parameter `nonce` of the sign-in that began it.
+    package var nonce: String { Base64.text(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
 
     /// Takes what a provider has given; `claims`: Nil where it has said nothing new.
     package mutating func take(_ tokens: IssuedTokens, claims new: Claims?, now: UInt64) throws(SignInFault) {

@@ -95,12 +95,10 @@ final class Provider: Sendable {
     }
 
     /// What the provider says of the person: in the ID token, and for what that lacks at its own URL.
-    ///
-    /// `nonce`: Nil after a refresh.
-    func claims(in tokens: IssuedTokens, nonce: String?) async throws(SignInFault) -> Claims {
+    func claims(in tokens: IssuedTokens, for session: SignInSession) async throws(SignInFault) -> Claims {
         let (facts, now) = (try await self.facts(), Int(WallClock.seconds))
         let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
-        var claims = known.flatMap { try? tokens.identity(keys: $0, client: self.client, nonce: nonce, now: now) }
+        var claims = known.flatMap { try? tokens.identity(keys: $0, client: self.client, for: session, now: now) }
         if claims == nil {
             // The provider may have new keys.
             guard let keys = try? KeySet(document: try await self.get(facts.keys)) else {
@@ -109,7 +107,7 @@ final class Provider: Sendable {
                 throw fault
             }
             self.state.withLockedValue { $0.keys = (.now, keys) }
-            claims = try tokens.identity(keys: keys, client: self.client, nonce: nonce, now: now)
+            claims = try tokens.identity(keys: keys, client: self.client, for: session, now: now)
         }
         guard let claims else { throw .refused("the provider has sent no ID token") }
         guard let place = facts.userInfo, let access = tokens.access else { return claims }

@@ -70,10 +70,9 @@ final class SessionKeeper: Sendable {
             ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
             ("code_verifier", attempt.verifier),
         ])
-        let claims = try await self.provider.claims(in: tokens, nonce: attempt.nonce)
         let now = WallClock.milliseconds
         var session = SignInSession(attempt, end: now + self.provider.client.lifetime.nanoseconds / 1_000_000)
-        try session.take(tokens, claims: claims, now: now)
+        try session.take(tokens, claims: try await self.provider.claims(in: tokens, for: session), now: now)
         guard session.claims.count + session.idToken.utf8.count <= SignInSession.sizeMax else {
             throw .refused("the provider says more than \(SignInSession.sizeMax >> 10) KiB of a person")
         }
@@ -157,7 +156,7 @@ final class SessionKeeper: Sendable {
             ])
             var claims: Claims?
             do throws(SignInFault) {
-                if tokens.id != nil { claims = try await self.provider.claims(in: tokens, nonce: nil) }
+                if tokens.id != nil { claims = try await self.provider.claims(in: tokens, for: former) }
             } catch .unavailable {
                 // The former refresh token is used up, so the new one is kept with the former claims.
             } catch {
