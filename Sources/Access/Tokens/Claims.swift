@@ -76,7 +76,10 @@ package struct Claims: Sendable, Equatable {
     /// The fields for a backend; a long list has what the rules name first, and no more than fits.
     package func fields(for signIn: Route.OpenID) -> [(name: String, value: [UInt8])] {
         let named = Set(signIn.allowed.flatMap { $0.groups + $0.claims.values.joined() })
+        // Anybody may have entered an address that the provider calls unverified.
+        let isUnverified = [.truth(false), .text("false")].contains(self["email_verified"])
         return signIn.claimHeaders.compactMap { header in
+            if header.value == "email", isUnverified { return nil }
             guard case .list(let list)? = self[header.value] else {
                 return self[header.value]?.fieldText.flatMap {
                     $0.utf8.count <= Self.fieldSizeMax ? (header.name, Array($0.utf8)) : nil
