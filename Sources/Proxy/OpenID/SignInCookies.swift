@@ -4,7 +4,7 @@ import Routing
 /// The cookies of `openid` that a request had; they are taken out of its head before anything else looks at that.
 struct SignInCookies: Sendable {
     /// Browsers take a cookie with such a name only over TLS, and only for the very host that sets it.
-    private static let prefix: StaticString = "__Host-apus-"
+    private static let prefix: StaticString = "__Host-apus-id-"
     /// More are left over from tabs that were opened at one moment.
     private static let countMax = 64
 
