@@ -5,8 +5,8 @@ import Routing
 struct SignInCookies: Sendable {
     /// Browsers take a cookie with such a name only over TLS, and only for the very host that sets it.
     private static let prefix: StaticString = "__Host-apus-id-"
-    /// More are left over from tabs that were opened at one moment.
-    private static let countMax = 64
+    /// Bounds the work for a head; browsers keep up to 180 cookies for a site.
+    private static let countMax = 200
 
     /// Names are without the prefix.
     private var all: [(name: String, value: [UInt8])] = []
