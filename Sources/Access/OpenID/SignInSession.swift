@@ -119,12 +119,12 @@ package struct SignInSession: Packable, Sendable {
         if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
     }
 
-    /// Itself and what may stand for it in a cookie, the largest first: without the ID token, and a mere reference.
+    /// What may stand for it in a cookie, the larger first: all but the ID token, which only a sign-out needs, and a mere reference.
     package var forms: [Self] {
         var (shorter, reference) = (self, self)
         shorter.idToken = ""
         (reference.idToken, reference.refreshToken, reference.claims) = ("", "", [])
-        return [self, shorter, reference]
+        return [shorter, reference]
     }
 
     package mutating func pack(_ packer: inout Packer) {

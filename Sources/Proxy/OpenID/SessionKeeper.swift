@@ -7,8 +7,8 @@ import Sharing
 
 /// Begins, refreshes and ends the sessions of one client, together with the other members.
 ///
-/// A cookie has its whole session where that fits. The cluster's table has what is newer than the cookie or too large for it, and
-/// that a session has ended. One member refreshes a session, since a provider may take a refresh token only once.
+/// A cookie has all that requests need where that fits. The cluster's table has the whole session as of its last refresh, or
+/// that it has ended. One member refreshes a session, since a provider may take a refresh token only once.
 final class SessionKeeper: Sendable {
     /// The kinds of keys in the table.
     enum Kind: UInt8 {
@@ -48,13 +48,15 @@ final class SessionKeeper: Sendable {
         return self.seal.seal(session, context: "session \(host)", using: &random)
     }
 
-    /// The value of a session's cookie, and whether that has all of it.
-    func cookie(of session: SignInSession, at host: String) -> (text: [UInt8], isWhole: Bool) {
-        for (place, form) in session.forms.enumerated() {
-            let text = self.sealed(form, at: host)
-            if text.count <= SignInSession.cookieSizeMax { return (text, place == 0) }
-        }
-        return ([], false)
+    /// The value of a session's cookie.
+    func cookie(of session: SignInSession, at host: String) -> [UInt8] {
+        session.forms.map { self.sealed($0, at: host) }.first { $0.count <= SignInSession.cookieSizeMax } ?? []
+    }
+
+    /// A cookie's session as the cluster keeps it, unless the cookie is newer.
+    func whole(_ shown: SignInSession, at host: String) -> SignInSession {
+        let kept = self.table[Kind.session.key(shown.id)].flatMap { self.open($0.content, at: host) }
+        return kept.flatMap { $0.revision >= shown.revision ? $0 : nil } ?? shown
     }
 
     // MARK: Beginning and end
@@ -63,9 +65,9 @@ final class SessionKeeper: Sendable {
     func isUsed(_ attempt: SignInAttempt) -> Bool { self.table[Kind.begun.key(attempt.id)] != nil }
 
     /// Completes a sign-in; returns when all members can serve the person.
-    func begin(_ attempt: SignInAttempt, code: String, callback: String, at host: String) async throws(SignInFault) -> (
-        session: SignInSession, cookie: [UInt8]
-    ) {
+    func begin(_ attempt: SignInAttempt, code: String, callback: String, at host: String) async throws(SignInFault)
+        -> SignInSession
+    {
         let tokens = try await self.provider.tokens(for: [
             ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
             ("code_verifier", attempt.verifier),
@@ -76,12 +78,11 @@ final class SessionKeeper: Sendable {
         guard session.claims.count + session.idToken.utf8.count <= SignInSession.sizeMax else {
             throw .refused("the provider says more than \(SignInSession.sizeMax >> 10) KiB of a person")
         }
-        let cookie = self.cookie(of: session, at: host)
         let end = attempt.began + SignInAttempt.lifetime
         let begun = self.note(.begun, of: session, SharedEntry(time: now, end: end, expiry: end))
-        let kept = cookie.isWhole ? [] : self.keep(session, at: host)
-        await self.all.members?.send(begun + kept)
-        return (session, cookie.text)
+        let records = begun + self.keep(session, at: host)
+        await self.all.members?.send(records)
+        return session
     }
 
     /// Ends a session on all nodes, whoever has a copy of its cookie.
@@ -141,7 +142,7 @@ final class SessionKeeper: Sendable {
         }
         if isDue {
             Task {
-                await self.renew(session, at: request.host)
+                await self.renew(self.whole(session, at: request.host), at: request.host)
                 self.all.busy.withLockedValue { _ = $0.own.remove(key) }
             }
         }

@@ -93,10 +93,10 @@ final class SignInGate: Sendable {
             let answer = isBrowser() ? self.steps.forbidden(person.client?.user ?? "") : .error(403)
             return .answered(answer, cause: "the person is not among those of allow")
         }
-        guard person.revision != shown.revision, let session = self.keeper.open(person.text, at: person.host) else {
+        guard person.revision > shown.revision, let session = self.keeper.open(person.text, at: person.host) else {
             return .admitted(client)
         }
-        let cookie = self.steps.field(for: session, self.keeper.cookie(of: session, at: person.host).text)
+        let cookie = self.steps.field(for: session, at: person.host)
         return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
     }
 

@@ -165,14 +165,14 @@ final class SignInSteps: Sendable {
                 let isAway = code == "server_error" || code == "temporarily_unavailable"
                 throw isAway ? .unavailable("the provider says \(code)") : .refused("the provider says \(code)")
             }
-            let (session, cookie) = try await self.keeper.begin(
+            let session = try await self.keeper.begin(
                 attempt,
                 code: code,
                 callback: self.callback(for: visit),
                 at: visit.host
             )
             return .answered(
-                Self.redirect(to: visit.origin + target, cookies: cookies + [self.field(for: session, cookie)]),
+                Self.redirect(to: visit.origin + target, cookies: cookies + [self.field(for: session, at: visit.host)]),
                 cause: "signed in"
             )
         } catch {
@@ -181,10 +181,10 @@ final class SignInSteps: Sendable {
     }
 
     /// The field that sets a session's cookie.
-    func field(for session: SignInSession, _ text: [UInt8]) -> FieldLine {
+    func field(for session: SignInSession, at host: String) -> FieldLine {
         SignInCookies.field(
             self.keeper.seal.mark,
-            text,
+            self.keeper.cookie(of: session, at: host),
             seconds: (session.end - min(session.end, WallClock.milliseconds)) / 1_000 + 1
         )
     }
@@ -205,10 +205,7 @@ final class SignInSteps: Sendable {
         guard let shown = visit.cookies[self.keeper.seal.mark].flatMap({ self.keeper.open($0, at: visit.host) }) else {
             return .answered(Self.signedOut(cookies: cookies), cause: "nobody was signed in")
         }
-        let kept = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)].flatMap {
-            self.keeper.open($0.content, at: visit.host)
-        }
-        let (session, provider) = (kept ?? shown, self.keeper.provider)
+        let (session, provider) = (self.keeper.whole(shown, at: visit.host), self.keeper.provider)
         await self.keeper.end(session)
         let facts = try? await provider.presentFacts()
         if facts != nil { await provider.revoke(session.refreshToken) }
