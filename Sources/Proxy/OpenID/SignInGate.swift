@@ -2,7 +2,6 @@ import Access
 import ApusConfiguration
 import Balancing
 import Base
-import Cryptography
 import HTTPWire
 import NIOConcurrencyHelpers
 import Routing
@@ -54,8 +53,8 @@ final class SignInGate: Sendable {
     func look(at request: RequestView, cookies: SignInCookies?, hasToken: @autoclosure () -> Bool) -> Authentication
         .Finding?
     {
-        let (host, now) = (SignInSteps.host(of: request), WallClock.milliseconds)
-        guard let text = cookies?[self.keeper.seal.mark], let shown = self.person(text, at: host),
+        let now = WallClock.milliseconds
+        guard let text = cookies?[self.keeper.seal.mark], let shown = self.person(text, at: request.askedHost),
             let person = self.newest(shown, now: now)
         else {
             if hasToken() { return nil }
@@ -66,7 +65,7 @@ final class SignInGate: Sendable {
         guard now >= person.refreshTimes.due, !self.keeper.isSettled(person.id, revision: person.revision) else {
             return .known(self.verdict(on: person, shown: shown, isBrowser: Self.readers.include(request)))
         }
-        self.keeper.refresh(person.text, id: person.id, revision: person.revision, at: host)
+        self.keeper.refresh(person.text, id: person.id, revision: person.revision, at: person.host)
         let isBrowser = Self.readers.include(request)
         guard now >= person.refreshTimes.late, self.keeper.table[SessionKeeper.Kind.pause.key(person.id)] == nil else {
             return .known(self.verdict(on: person, shown: shown, isBrowser: isBrowser))
@@ -106,15 +105,19 @@ final class SignInGate: Sendable {
         guard let entry = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)],
             entry.number > shown.revision || shown.client == nil
         else { return shown.client == nil ? nil : shown }
-        return entry.number == SessionKeeper.ended ? nil : self.person(entry.content, at: shown.host)
+        guard entry.number != SessionKeeper.ended else { return nil }
+        var host = shown.host
+        return host.withUTF8 { self.person(entry.content, at: UnsafeRawBufferPointer($0)) }
     }
 
-    private func person(_ text: [UInt8], at host: String) -> Person? {
-        // A sealed text begins with random bytes.
+    private func person(_ text: [UInt8], at askedHost: UnsafeRawBufferPointer) -> Person? {
+        // A sealed text begins with random bytes. Only who has those gets to the comparison, whose time thus tells nothing.
         let hash = text.withUnsafeBytes { XXH64.hash(UnsafeRawBufferPointer(rebasing: $0.prefix(32)), seed: self.salt) }
-        if let known = self.known.withLockedValue({ $0.people[hash] }), known.host == host, areEqual(known.text, text) {
-            return known
+        if let known = self.known.withLockedValue({ $0.people[hash] }), known.text == text {
+            var host = known.host
+            if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
+        let host = SignInSteps.host(askedHost)
         guard let session = self.keeper.open(text, at: host) else { return nil }
         let person = Person(session, text: text, host: host, rules: self.rules)
         self.known.withLockedValue { known in

@@ -27,7 +27,7 @@ final class SignInSteps: Sendable {
         init(_ request: RequestView, cookies: SignInCookies?) {
             func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
             let head = request.parser.request
-            self.host = SignInSteps.host(of: request)
+            self.host = SignInSteps.host(request.askedHost)
             let origin = "\(request.client.scheme)://\(self.host)"
             var target =
                 Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
@@ -63,8 +63,8 @@ final class SignInSteps: Sendable {
     }
 
     /// The host that cookies are bound to.
-    static func host(of request: RequestView) -> String {
-        String(decoding: request.askedHost, as: UTF8.self).lowercased()
+    static func host(_ asked: UnsafeRawBufferPointer) -> String {
+        String(decoding: asked, as: UTF8.self).lowercased()
     }
 
     func step(at path: UnsafeRawBufferPointer) -> Step? {
