@@ -29,7 +29,7 @@ package struct FieldNames: Sendable {
     }
 
     package func union(_ others: Self) -> Self {
-        if others.isEmpty { return self }
+        if others.names.allSatisfy(self.names.contains) { return self }
         return self.isEmpty ? others : Self(self.names + others.names)
     }
 

@@ -58,6 +58,17 @@ package final class HeadChanges: Sendable {
         self.lines = lines
     }
 
+    /// Two changes, one behind the other.
+    fileprivate init(_ first: HeadChanges, _ second: HeadChanges) {
+        self.dropped = first.dropped + second.dropped
+        self.lengths = NameLengths(self.dropped)
+        self.dropsAll = first.dropsAll || second.dropsAll
+        self.droppedKnown = first.droppedKnown.union(second.droppedKnown)
+        self.concernStrictTransport = first.concernStrictTransport || second.concernStrictTransport
+        self.concernsDate = first.concernsDate || second.concernsDate
+        self.lines = first.lines + second.lines
+    }
+
     /// Some changes with others behind them.
     ///
     /// - Parameters:
@@ -170,14 +181,8 @@ package final class RequestChanges: Sendable {
     }
 
     /// Some changes with others of fields behind them.
-    ///
-    /// - Parameters:
-    ///   - changes: The first; nil for none.
-    ///   - dropped: Names of further fields that are left out, in any case.
-    ///   - lines: Fields that are written behind all others; neither names nor values hold CR or LF.
-    package init(_ changes: RequestChanges?, dropping dropped: [String], adding lines: [(name: String, value: [UInt8])])
-    {
-        self.fields = HeadChanges(changes?.fields, dropping: dropped, adding: lines)
+    package init(_ changes: RequestChanges?, followedBy fields: HeadChanges) {
+        self.fields = changes?.fields.map { HeadChanges($0, fields) } ?? fields
         self.host = changes?.host ?? []
         self.path = changes?.path
         self.prefix = changes?.prefix ?? []

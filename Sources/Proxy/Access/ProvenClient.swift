@@ -1,3 +1,5 @@
+import Routing
+
 /// A field as it is written; services and applications may have names of users in other encodings than UTF-8.
 typealias FieldLine = (name: String, value: [UInt8])
 
@@ -5,13 +7,13 @@ struct ProvenClient: Sendable {
     /// The user's name for the access log; empty where the proof has none.
     var user = ""
     /// Fields by which backends hear it.
-    var lines: [FieldLine] = []
+    var lines = ProvenLines.none
 
     init() {}
 
     init(user: String, lines: [FieldLine]) {
         self.user = user
-        self.lines = lines
+        self.lines = ProvenLines(lines)
     }
 
     /// The client that fields tell of, one of which may have the user's name: the first that ends as `Remote-User`,
@@ -19,7 +21,7 @@ struct ProvenClient: Sendable {
     ///
     /// Others may have secrets, such as a token for the backend. `fallback`: The name without such a field.
     init(_ lines: [FieldLine], fallback: String = "") {
-        self.lines = lines
+        self.lines = ProvenLines(lines)
         func value(_ endings: String...) -> String? {
             let line = lines.first { line in
                 let name = line.name.lowercased().replacing("_", with: "-")

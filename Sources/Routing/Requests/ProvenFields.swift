@@ -1,18 +1,33 @@
 package import HTTPWire
 
+/// The fields that a proof has brought, prepared once for all requests with that proof.
+package final class ProvenLines: Sendable {
+    package typealias Line = (name: String, value: [UInt8])
+
+    package static let none = ProvenLines([])
+
+    package let all: [Line]
+    /// The same, as it is compared.
+    fileprivate let values: [(name: FieldNames, value: [UInt8])]
+    /// What puts them into a request.
+    package let changes: HeadChanges
+
+    package init(_ all: [Line]) {
+        self.all = all
+        self.values = all.map { (FieldNames([$0.name]), $0.value) }
+        self.changes = HeadChanges(nil, dropping: all.map(\.name), adding: all)
+    }
+}
+
 /// The fields by which backends hear who a client is, as its request has them.
 ///
 /// What clients write into such fields counts for nothing: before the client has proven who it is they are empty, afterwards they have
 /// what the proof has brought. Confined to its event loop.
 package final class ProvenFields {
-    package typealias Line = (name: String, value: [UInt8])
-
     /// The names of which nothing counts that the client has sent.
     package let names: FieldNames
     /// What the proof has brought.
-    package let lines: [Line]
-    /// The same, as it is compared.
-    private let values: [(name: FieldNames, value: [UInt8])]
+    package let lines: ProvenLines
     /// The names that are waited for; see ``isAsked(for:by:)``.
     private var awaited: FieldNames?
     private var isAsked = false
@@ -20,8 +35,7 @@ package final class ProvenFields {
     /// The fields of these names, before anything is proven.
     package init(_ names: FieldNames) {
         self.names = names
-        self.lines = []
-        self.values = []
+        self.lines = .none
     }
 
     /// The same once a proof has brought what it can bring.
@@ -30,17 +44,16 @@ package final class ProvenFields {
     ///   - former: The fields before; nil for none.
     ///   - names: All names that the proof may bring.
     ///   - lines: What it has brought.
-    package init(_ former: ProvenFields?, proving names: FieldNames, _ lines: [Line]) {
+    package init(_ former: ProvenFields?, proving names: FieldNames, _ lines: ProvenLines) {
         self.names = former?.names.union(names) ?? names
         self.lines = lines
-        self.values = lines.map { (FieldNames([$0.name]), $0.value) }
     }
 
     /// Whether any value of a field satisfies a condition; nil for a field that has what the client has sent.
     func contains(_ name: UnsafeRawBufferPointer, where isWanted: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
         if self.awaited?.contains(name) == true { self.isAsked = true }
         guard self.names.contains(name) else { return nil }
-        return self.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(isWanted) }
+        return self.lines.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(isWanted) }
     }
 
     /// Whether a closure looks for fields of some names, which the proof is yet to bring.

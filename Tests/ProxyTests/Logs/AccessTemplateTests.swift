@@ -101,7 +101,7 @@ import Testing
             Template("${client} ${path} ${header:x-a} ${user_agent} ${header:x-b} ${header:referer}", isForLog: true)
         )
         let (before, names) = (ProvenFields(FieldNames(["x-a"])), FieldNames(["x-a"]))
-        let after = ProvenFields(before, proving: names, [("X-A", Array("ann".utf8))])
+        let after = ProvenFields(before, proving: names, ProvenLines([("X-A", Array("ann".utf8))]))
         var kept = ByteBuffer()
         template.begin(&kept, time: "", commonTime: "", client: "192.0.2.1", listener: "web", tls: nil)
         func line() -> String {

@@ -11,7 +11,11 @@ import Testing
     /// Before and after a proof that has brought a user and no roles.
     private let before = ProvenFields(names)
     private var after: ProvenFields {
-        ProvenFields(self.before, proving: FieldNames(["X-User", "Authorization"]), [("X-User", Array("ann".utf8))])
+        ProvenFields(
+            self.before,
+            proving: FieldNames(["X-User", "Authorization"]),
+            ProvenLines([("X-User", Array("ann".utf8))])
+        )
     }
 
     private func value(_ name: String, _ proven: ProvenFields?) -> String? {

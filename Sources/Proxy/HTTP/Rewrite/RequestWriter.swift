@@ -139,13 +139,21 @@ extension Exchange {
     /// how backends hear who it is.
     func identifyClient(by proven: ProvenFields, _ raw: UnsafeRawBufferPointer) {
         let parser = self.parser
-        let sent = (0..<parser.fieldCount).map { parser.field($0).name.slice(of: raw) }.filter(proven.names.contains)
+        var sent: [String] = []
+        for index in 0..<parser.fieldCount {
+            let name = parser.field(index).name.slice(of: raw)
+            if proven.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
+        }
         let changes = self.extras?.written?.requestChanges ?? self.route?.requestChanges
         // What the route itself writes goes first, and may have what is proven in it.
-        let lines = proven.lines.filter { changes?.replaces($0.name) != true }
+        let all = proven.lines.all
+        let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
         guard !sent.isEmpty || !lines.isEmpty else { return }
-        let dropped = sent.map { String(decoding: $0, as: UTF8.self) } + lines.map(\.name)
-        self.changeRequest(dropping: dropped, adding: lines)
+        let isAsPrepared = sent.isEmpty && lines.count == all.count
+        self.changeRequest(
+            by: isAsPrepared
+                ? proven.lines.changes : HeadChanges(nil, dropping: sent + lines.map(\.name), adding: lines)
+        )
     }
 
     /// Decides which trailers of a chunked request are forwarded.

@@ -148,11 +148,11 @@ extension Exchange {
     }
 
     /// Changes fields of the request beyond what the route does.
-    func changeRequest(dropping names: [String], adding lines: [FieldLine]) {
+    func changeRequest(by fields: HeadChanges) {
         let extras = self.useExtras()
         var written = extras.written ?? RouteTemplates.Written()
         let present = written.requestChanges ?? self.route?.requestChanges
-        written.requestChanges = RequestChanges(present, dropping: names, adding: lines)
+        written.requestChanges = RequestChanges(present, followedBy: fields)
         extras.written = written
     }
 
