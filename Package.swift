@@ -289,8 +289,8 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "EventLoops", "Harness", "Node", "Proxy", "Routing", "Statistics", "Systemd",
-                    "TestSupport",
+                    "Access", "ApusConfiguration", "Base", "Cryptography", "EventLoops", "Harness", "Node", "Proxy",
+                    "Routing", "Statistics", "Systemd", "TestSupport",
                 ],
                 and: nio
             )

@@ -48,6 +48,7 @@ import Testing
         ("files: /srv/www", "files"), ("pool: app, basic_auth: /etc/apus/users", "basic_auth"),
         ("pool: app, jwt: {jwks_file: /etc/keys.json}", "jwt.jwks_file"),
         ("pool: app, jwt: {jwks_url: 'https://login.test/jwks.json'}", "jwt.jwks_url"),
+        ("pool: app, openid: {issuer: 'https://login.test', client_id: a}", "openid"),
         ("pool: app, error_pages: {5xx: /srv/error.html}", "error_pages.5xx"),
     ])
     func aRouteNamesNothingOfTheHost(keys: String, path: String) throws {

@@ -1,0 +1,79 @@
+import Testing
+
+@testable import ApusConfiguration
+
+@Suite("The keys of openid")
+struct OpenIDKeyTests {
+    private static let client = "issuer: \"https://login.example\", client_id: site"
+
+    @Test("a route has the listener's client, and what it does not name itself")
+    func levels() throws {
+        let yaml = """
+            pools: {api: {backends: ["10.0.0.1:80"]}}
+            listeners:
+              web:
+                address: "127.0.0.1:80"
+                openid: {\(Self.client), scopes: ["email groups"], path: /in/, session: 1h, allow: {domains: A.example}}
+                jwt: {jwks_file: /k}
+                routes:
+                  - {match: {path: /a}, openid: {allow: [{groups: ops}], groups_claim: roles}, pool: api}
+                  - {match: {path: /b}, openid: off, pool: api}
+                  - {match: {path: /c}, jwt: off, pool: api}
+                  - {pool: api}
+            """
+        let routes = try load(yaml).listeners[0].routes
+        var usual = try #require(routes[3].openID)
+        #expect(usual.client.scopes == ["openid", "email", "groups"] && usual.client.path == "/in")
+        #expect(usual.client.lifetime == .seconds(3_600) && usual.allowed == [.init(domains: ["a.example"])])
+        #expect(routes[0].openID?.client == usual.client && routes[0].openID?.tokens?.keys == .file("/k"))
+        #expect(routes[0].openID?.allowed == [.init(groups: ["ops"])] && routes[0].openID?.groupsClaim == "roles")
+        #expect(routes[1].authentication == nil)
+        usual.tokens = nil
+        #expect(routes[2].openID == usual)
+    }
+
+    @Test(
+        "what is wrong is told with its remedy",
+        arguments: [
+            ("openid: {client_id: site}", "required key is missing; the provider's URL"),
+            ("openid: {issuer: \"https://a.example\"}", "the name that the provider has for this site"),
+            ("openid: {issuer: \"http://a.example\", client_id: a}", "must begin with https://"),
+            ("openid: {issuer: \"https://a.example/.well-known/x\", client_id: a}", "must be the issuer alone"),
+            ("openid: {\(client), allow: {}}", "would let everybody in"),
+            ("openid: {\(client), allow: []}", "a list of conditions"),
+            ("openid: {\(client), allow: {groups: []}}", "a list of groups"),
+            ("openid: {\(client), allow: {groups: }}", "a list of groups"),
+            ("openid: {\(client), allow: {group: ops}}", "did you mean \"groups\"?"),
+            ("openid: {\(client), allow: {domains: \"@a.example\"}}", "write what follows the @"),
+            ("openid: {\(client), claim_headers: {host: sub}}", "host cannot be changed here"),
+            ("openid: {\(client), signed_out: /bye}", "the URL of a page"),
+            ("openid: {\(client)}, basic_auth: /a", "basic_auth and openid exclude each other"),
+        ]
+    )
+    func faults(keys: String, expected: String) {
+        let errors = failures(of: Sample.routes("- {\(keys), pool: api}"))
+        #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
+    }
+
+    @Test("a cluster needs a key")
+    func cluster() {
+        let yaml = Sample.routes("- {openid: {\(Self.client)}, pool: api}")
+        let errors = failures(of: yaml + "\ncluster: {address: \"127.0.0.1:7946\", insecure: true}\n")
+        #expect(errors.count == 1 && errors[0].contains("set cluster.key_file"), "\(errors)")
+    }
+
+    @Test(
+        "two issuers cannot share a callback",
+        arguments: [
+            ("host: a.example", "", true), ("host: \"*.example\"", "", true), ("path: /b", "", true),
+            ("host: b.example", "", false), ("host: \"*.a.example\"", "", false), ("path: /b", ", path: /other", false),
+        ]
+    )
+    func mixUp(match: String, keys: String, isRefused: Bool) {
+        let yaml = Sample.routes(
+            "- {match: {host: a.example, path: /a}, openid: {\(Self.client)}, pool: api}",
+            "- {match: {\(match)}, openid: {issuer: \"https://other.example\", client_id: site\(keys)}, pool: api}"
+        )
+        #expect(failures(of: yaml).map { $0.hasSuffix("give one another path") } == (isRefused ? [true] : []))
+    }
+}

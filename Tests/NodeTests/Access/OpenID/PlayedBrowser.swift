@@ -1,0 +1,155 @@
+import Base
+import Testing
+
+@testable import Harness
+
+/// A browser that keeps cookies, and follows no redirect by itself.
+final class PlayedBrowser {
+    /// In the order in which they came.
+    var cookies: [(name: String, value: String)] = []
+    var host = "a.example"
+    let provider: PlayedProvider
+    let node: RunningNode
+
+    init(_ provider: PlayedProvider, at node: RunningNode) { (self.provider, self.node) = (provider, node) }
+
+    /// Another one, which has the cookies that this one has now.
+    var copy: PlayedBrowser {
+        let other = PlayedBrowser(self.provider, at: self.node)
+        other.cookies = self.cookies
+        return other
+    }
+
+    /// The place of the cookie that has a session.
+    var session: Int? { self.cookies.firstIndex { !$0.name.contains("-id-tab-") && !$0.name.hasSuffix("-id-page") } }
+
+    /// The value of its field `Cookie`.
+    var pairs: String { self.cookies.map { "\($0.name)=\($0.value)" }.joined(separator: "; ") }
+
+    /// Asks for a page; `mode`: `cors` for a script's request.
+    @discardableResult
+    func open(
+        _ target: String = "/",
+        _ fields: String...,
+        method: String = "GET",
+        mode: String = "navigate",
+        at node: RunningNode? = nil
+    ) throws -> Message {
+        let lines =
+            ["\(method) \(target) HTTP/1.1", "Host: \(self.host)", "Sec-Fetch-Mode: \(mode)"]
+            + (self.cookies.isEmpty ? [] : ["Cookie: \(self.pairs)"]) + fields
+            + (method == "POST" ? ["Content-Length: 3"] : [])
+        let client = try (node ?? self.node).client()
+        defer { client.close() }
+        let answer = try client.exchange(lines.joined(separator: "\r\n") + "\r\n\r\n" + (method == "POST" ? "a=1" : ""))
+        for field in answer.values("set-cookie") {
+            let pair = field.prefix { $0 != ";" }.split(separator: "=", omittingEmptySubsequences: false)
+            self.cookies.removeAll { $0.name == pair[0] }
+            if !field.contains("Max-Age=0;") { self.cookies.append((String(pair[0]), String(pair[1]))) }
+        }
+        return answer
+    }
+
+    /// Asks for a page until the answer is as wanted.
+    @discardableResult
+    func open(_ target: String = "/", at node: RunningNode? = nil, until isWanted: (Message) -> Bool) async throws
+        -> Message
+    {
+        let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+        while true {
+            let answer = try self.open(target, at: node)
+            if isWanted(answer) { return answer }
+            guard .now < deadline else { throw WireError.hang("waiting for another answer than \(answer.startLine)") }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    /// Goes to the provider; returns the parameters that it comes back with.
+    func begin(_ target: String = "/", at node: RunningNode? = nil) async throws -> [String: String] {
+        // On a busy machine the provider may be too slow for the first try.
+        try self.provider.authorize(try await self.open(target, at: node) { $0.status != 503 })
+    }
+
+    @discardableResult
+    func comeBack(_ parameters: [String: String], path: String = "/oauth2", at node: RunningNode? = nil) throws
+        -> Message
+    {
+        let query = parameters.map { "\($0)=\(PercentText.escaped($1.utf8))" }.joined(separator: "&")
+        return try self.open("\(path)/callback?\(query)", at: node)
+    }
+
+    /// Takes all steps; returns the answer of the last.
+    @discardableResult
+    func signIn(_ target: String = "/") async throws -> Message { try self.comeBack(try await self.begin(target)) }
+
+    /// Whether the node lets its scripts in.
+    func isSignedIn(at node: RunningNode? = nil) throws -> Bool { try self.open(mode: "cors", at: node).status == 200 }
+}
+
+/// A site whose people sign in at a ``PlayedProvider``; its backend answers with the groups that it hears of.
+struct SignInSite {
+    static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
+
+    let provider: PlayedProvider
+    let backend: Backend
+    let directory: Harness.PrivateDirectory
+
+    init() throws {
+        (self.provider, self.directory) = (try PlayedProvider(), try Harness.PrivateDirectory())
+        self.backend = try Backend { connection in
+            while let request = try connection.request() { try connection.send(Answer.ok(request["x-groups"] ?? "")) }
+        }
+        _ = try self.directory.write("sticky.key", Self.key)
+    }
+
+    /// The keys of its client.
+    var client: String {
+        "issuer: \"\(self.provider.issuer)\", client_id: site, client_secret: \"\(PlayedProvider.secret)\""
+    }
+
+    /// The key `openid` with further keys.
+    func openID(_ keys: String = "") -> String {
+        "openid: {\(self.client), claim_headers: {x-user: sub, x-email: email, x-groups: groups}, \(keys)}"
+    }
+
+    var pools: String { "pools: {main: {backends: [\"\(self.backend.address)\"]}}" }
+
+    /// `listener`: Its keys but the address.
+    func yaml(_ listener: String) -> String {
+        """
+
+        node: {name: one, threads: 1, state_directory: \(self.directory.path)}
+        listeners:
+          web: {address: "127.0.0.1:0", \(listener)}
+          other: {address: "127.0.0.1:0", pool: main}
+        \(self.pools)
+        log: {access: {to: \(self.directory.path)/log, redact: false, format: "${target} ${user} ${cause} ${header:cookie}"}}
+        """
+    }
+
+    func end() {
+        self.provider.stop()
+        self.backend.stop()
+        self.directory.remove()
+    }
+
+    /// Ends the node; returns its access log.
+    func log(of node: RunningNode) async throws -> String {
+        await node.beginEnd()
+        try node.untilEnded()
+        return try self.directory.text(of: "log")
+    }
+
+    /// Runs a node whose listener has `openid` with further keys, and routes before its last one.
+    static func run(
+        _ keys: String = "",
+        routes: (Self) throws -> String = { _ in "" },
+        _ body: (Self, PlayedBrowser) async throws -> Void
+    ) async throws {
+        let site = try Self()
+        defer { site.end() }
+        let first = try routes(site)
+        let yaml = site.yaml("\(site.openID(keys)), routes: [\(first)\(first.isEmpty ? "" : ", "){pool: main}]")
+        try await serve(yaml: yaml) { try await body(site, PlayedBrowser(site.provider, at: $0)) }
+    }
+}

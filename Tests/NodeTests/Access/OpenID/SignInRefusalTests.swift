@@ -1,0 +1,259 @@
+import Access
+import Base
+import Cryptography
+import Testing
+
+@testable import ApusConfiguration
+@testable import Harness
+
+/// What RFC 9700, OpenID Connect Core 1.0 and Discovery 1.0 tell a client to refuse; the numbers are their sections.
+@Suite("What a sign-in refuses")
+struct SignInRefusalTests {
+    /// What a provider does wrong, and what the log then says.
+    struct Fault: Sendable, CustomTestStringConvertible {
+        let testDescription: String
+        let cause: String
+        let status: Int
+        let make: @Sendable (inout PlayedProvider.State) -> Void
+
+        init(
+            _ name: String,
+            _ cause: String,
+            status: Int = 403,
+            _ make: @escaping @Sendable (inout PlayedProvider.State) -> Void
+        ) {
+            (self.testDescription, self.cause, self.status, self.make) = (name, cause, status, make)
+        }
+    }
+
+    private static let faultsOfTokens = [
+        Fault("no ID token", "no ID token") { $0.tokenAnswer["id_token"] = "" },
+        Fault("no JSON Web Token", "no JSON Web Token") { $0.tokenAnswer["id_token"] = #""a.b""# },
+        Fault("another issuer", "of another issuer") { $0.claims["iss"] = #""https://other.example""# },
+        Fault("no issuer", "of another issuer") { $0.claims["iss"] = "" },
+        Fault("another audience", "for another audience") { $0.claims["aud"] = #""other""# },
+        Fault("no audience", "for another audience") { $0.claims["aud"] = "" },
+        Fault("two audiences without azp", "to another client") { $0.claims["aud"] = #"["site", "other"]"# },
+        Fault("another azp", "to another client") { $0.claims["azp"] = #""other""# },
+        Fault("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.seconds) - 61)" },
+        Fault("no expiry", "lacks its subject or its times") { $0.claims["exp"] = "" },
+        Fault("no iat", "lacks its subject or its times") { $0.claims["iat"] = "" },
+        Fault("issued in the future", "not valid yet") { $0.claims["iat"] = "4102444800" },
+        Fault("valid in the future", "not valid yet") { $0.claims["nbf"] = "4102444800" },
+        Fault("no subject", "lacks its subject or its times") { $0.claims["sub"] = "" },
+        Fault("another nonce", "of another sign-in") { $0.claims["nonce"] = #""other""# },
+        Fault("no nonce", "of another sign-in") { $0.claims["nonce"] = "" },
+        Fault("alg none", "not signed by an algorithm") { $0.tokenHead["alg"] = #""none""# },
+        Fault("HMAC with the secret", "not signed by an algorithm") { $0.tokenHead["alg"] = #""HS256""# },
+        Fault("an algorithm of another key", "signature is wrong") { $0.tokenHead["alg"] = #""RS256""# },
+        Fault("a wrong signature", "signature is wrong") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
+        Fault("an unknown key", "key that is not known", status: 503) { $0.signer = 1 },
+        Fault("an unknown extension", "no JSON Web Token") { $0.tokenHead["crit"] = #"["x"]"# },
+        Fault("userinfo of another person", "told of another person") { $0.userInfo["sub"] = #""bob""# },
+        Fault("userinfo of nobody", "told of another person") { $0.userInfo["sub"] = "" },
+    ]
+
+    @Test("an ID token or userinfo with a fault (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
+    func token(_ fault: Fault) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change(fault.make)
+            #expect(try await browser.signIn().status == fault.status)
+            #expect(browser.session == nil && site.backend.requests.isEmpty)
+            let log = try await site.log(of: browser.node)
+            #expect(log.contains(fault.cause), "\(log)")
+        }
+    }
+
+    private static let faultsOfFacts = [
+        Fault("another issuer", "calls itself") { $0.facts["issuer"] = #""https://other.example""# },
+        Fault("no issuer", "no JSON with an issuer") { $0.facts["issuer"] = "" },
+        Fault("a script as URL", "names no URLs") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
+        Fault("a line break in a URL", "names no URLs") {
+            $0.facts["authorization_endpoint"] = #""https://a/\r\nA: b""#
+        },
+        Fault("no keys", "names no URLs") { $0.facts["jwks_uri"] = "" },
+        Fault("PKCE without a hash", "no PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
+    ]
+
+    @Test("a description with a fault (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
+    func description(_ fault: Fault) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change(fault.make)
+            try await browser.open { answer in
+                #expect(answer.status == 503 && answer["location"] == nil)
+                return answer.status != 503 || browser.node.warnings.now.contains { $0.contains(fault.cause) }
+            }
+        }
+    }
+
+    @Test(
+        "a URL without TLS of an issuer that has it (RFC 9700 2.6)",
+        arguments: ["authorization_endpoint", "token_endpoint", "jwks_uri"]
+    )
+    func plainURL(name: String) throws {
+        let client = Route.OpenID.Client(issuer: "https://a.example", id: "site")
+        let good = """
+            {"issuer": "https://a.example", "authorization_endpoint": "https://a.example/a",
+            "token_endpoint": "https://a.example/t", "jwks_uri": "https://a.example/k"}
+            """
+        _ = try ProviderFacts(document: Array(good.utf8), for: client)
+        let bad = good.replacing("\(name)\": \"https", with: "\(name)\": \"http")
+        #expect(throws: SignInFault.self) { try ProviderFacts(document: Array(bad.utf8), for: client) }
+    }
+
+    @Test("a state that is missing, changed, of another browser or of another host (RFC 9700 4.7)")
+    func state() async throws {
+        try await SignInSite.run { site, browser in
+            let (fresh, begun) = (browser.copy, browser.copy)
+            let back = try await browser.begin()
+            _ = try await begun.begin()
+            let elsewhere = browser.copy
+            elsewhere.host = "b.example"
+            for other in [fresh, begun, elsewhere] { #expect(try other.comeBack(back).status == 400) }
+            for state in [nil, "", "AAAA", String((back["state"] ?? "").reversed())] {
+                var changed = back
+                changed["state"] = state
+                #expect(try browser.comeBack(changed).status == 400)
+            }
+            #expect(site.provider.forms(at: "/token").isEmpty)
+            #expect(try browser.comeBack(back).status == 303 && browser.isSignedIn())
+        }
+    }
+
+    @Test("a state that is older than half an hour (RFC 9700 4.7)", arguments: [(60, 1), (1_801, 0)])
+    func oldState(seconds: Int, codesUsed: Int) async throws {
+        try await SignInSite.run { site, browser in
+            var back = try await browser.begin()
+            let client = Route.OpenID.Client(issuer: site.provider.issuer, id: "site")
+            let seal = SignInSeal(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
+            var random = SystemRandomNumberGenerator()
+            let began = WallClock.milliseconds - UInt64(seconds) * 1_000
+            let attempt = SignInAttempt(target: "/", now: began, using: &random)
+            let context = "state a.example \(browser.cookies[0].name.suffix(22))"
+            back["state"] = String(decoding: seal.seal(attempt, context: context, using: &random), as: UTF8.self)
+            #expect(try browser.comeBack(back).status != 400)
+            #expect(site.provider.forms(at: "/token").count == codesUsed && browser.session == nil)
+        }
+    }
+
+    @Test("a code of another sign-in: by PKCE, and without that by the nonce (RFC 9700 4.5)", arguments: [true, false])
+    func injectedCode(checksVerifier: Bool) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.checksVerifier = checksVerifier }
+            let stolen = try await browser.copy.begin()
+            var back = try await browser.begin()
+            back["code"] = stolen["code"]
+            #expect(try browser.comeBack(back).status == 403 && browser.session == nil)
+            #expect(try await site.log(of: browser.node).contains(checksVerifier ? "invalid_grant" : "another sign-in"))
+        }
+    }
+
+    @Test("a code and a state that were used (RFC 9700 4.2.4)")
+    func usedCode() async throws {
+        try await SignInSite.run { site, browser in
+            let back = try await browser.begin("/page")
+            let second = browser.copy
+            try browser.comeBack(back)
+            #expect(try second.comeBack(back)["location"] == "http://a.example/page" && second.session == nil)
+            #expect(try site.provider.forms(at: "/token").count == 1 && browser.isSignedIn())
+        }
+    }
+
+    @Test("an answer that names another issuer, or none though it should (RFC 9700 4.4.2.1)", arguments: [true, false])
+    func sender(isPromised: Bool) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.facts["authorization_response_iss_parameter_supported"] = "\(isPromised)" }
+            var back = try await browser.begin()
+            back["iss"] = "https://other.example"
+            #expect(try browser.comeBack(back).status == 403 && site.provider.forms(at: "/token").isEmpty)
+            back["iss"] = nil
+            #expect(try browser.comeBack(back).status == (isPromised ? 403 : 303))
+        }
+    }
+
+    @Test("an answer at the callback of another provider (RFC 9700 4.4.2.2)")
+    func mixUp() async throws {
+        let other = try PlayedProvider()
+        defer { other.stop() }
+        let route =
+            "{match: {path: /b}, openid: {issuer: \"\(other.issuer)\", client_id: site, path: /other}, pool: main}"
+        try await SignInSite.run(routes: { _ in route }) { site, browser in
+            let back = try await browser.begin()
+            #expect(try browser.comeBack(back, path: "/other").status == 400)
+            #expect(other.forms(at: "/token").isEmpty && site.provider.forms(at: "/token").isEmpty)
+            // Nor does a session of the one count at the other.
+            #expect(try browser.comeBack(back).status == 303 && browser.open("/b", mode: "cors").status == 401)
+        }
+    }
+
+    @Test("an error, and tokens in the place of a code (Core 3.1.2.6, RFC 9700 2.1.2)")
+    func noCode() async throws {
+        try await SignInSite.run { site, browser in
+            var back = try await browser.begin()
+            for (error, status) in [("access_denied", 403), ("<b>call us</b>", 403), ("server_error", 503)] {
+                let answer = try browser.comeBack(
+                    back.merging(["error": error, "error_description": "call us"]) { $1 }
+                )
+                #expect(answer.status == status && !answer.text.contains("call us"))
+            }
+            (back["code"], back["id_token"]) = (nil, site.provider.token())
+            #expect(try browser.comeBack(back).status == 403 && browser.session == nil)
+            #expect(site.provider.forms(at: "/token").isEmpty)
+        }
+    }
+
+    @Test("a way back to another site (RFC 9700 4.11)")
+    func openRedirect() async throws {
+        try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, first in
+            site.provider.change { $0.facts["end_session_endpoint"] = "" }
+            let query = "?rd=https://evil.example&redirect_uri=//evil.example&post_logout_redirect_uri=//evil.example"
+            for target in ["//evil.example/", "/%2Fevil.example", "/@evil.example", "/" + query] {
+                let browser = first.copy
+                var back = try await browser.begin(target)
+                #expect(try browser.comeBack(back.merging(["error": "no"]) { $1 }).text.contains("href=\"/./"))
+                back["rd"] = "https://evil.example"
+                #expect(try browser.comeBack(back)["location"]?.hasPrefix("http://a.example/") == true)
+                #expect(try browser.open("/oauth2/sign_out" + query)["location"] == "https://a.example/bye")
+            }
+            for referer in [
+                "http://evil.example/x", "http://a.example.evil.example/x", "http://a.example@evil.example/",
+            ] {
+                let browser = first.copy
+                let back = try site.provider.authorize(try browser.open("/save", "Referer: \(referer)", method: "POST"))
+                #expect(try browser.comeBack(back)["location"] == "http://a.example/save")
+            }
+        }
+    }
+
+    private static let faultsOfRefreshes = [
+        Fault("another subject", "") { ($0.claims["sub"], $0.userInfo["sub"]) = (#""bob""#, #""bob""#) },
+        Fault("userinfo of another person", "") { $0.userInfo["sub"] = #""bob""# },
+        Fault("another issuer", "") { $0.claims["iss"] = #""https://other.example""# },
+        Fault("another audience", "") { $0.claims["aud"] = #""other""# },
+        Fault("another nonce", "") { $0.claims["nonce"] = #""other""# },
+        Fault("a token that was revoked", "") { $0.grants = [:] },
+    ]
+
+    @Test("a refresh with a fault, which ends the session (Core 12.2)", arguments: faultsOfRefreshes)
+    func refresh(_ fault: Fault) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.lifetime = 2 }
+            #expect(try await browser.signIn().status == 303)
+            site.provider.change(fault.make)
+            let cookies = browser.cookies.map(\.value)
+            let last = try await browser.open { $0.status != 200 || $0["set-cookie"] != nil }
+            #expect(try last.status != 200 && !browser.isSignedIn() && site.provider.refreshes == 1)
+            #expect(Set(browser.cookies.map(\.value)) == Set(cookies))
+        }
+    }
+
+    @Test("an access token of an unknown type (RFC 6749 7.1)")
+    func tokenType() async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.tokenAnswer["token_type"] = #""DPoP""# }
+            try await browser.signIn()
+            #expect(try browser.isSignedIn())
+            #expect(!site.provider.requests.contains { $0.target == "/person" })
+        }
+    }
+}

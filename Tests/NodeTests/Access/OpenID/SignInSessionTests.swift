@@ -1,0 +1,186 @@
+import Testing
+
+@testable import Harness
+
+@Suite("Sessions of people who have signed in")
+struct SignInSessionTests {
+    private static let facts = "/.well-known/openid-configuration"
+    private static let manyGroups = "[\((0..<2_000).map { "\"group-of-people-\($0)\", " }.joined())\"ops\"]"
+
+    /// Runs three nodes; the browser goes to the first unless it is told another.
+    private func withThree(
+        _ keys: String = "",
+        _ body: (SignInSite, PlayedBrowser, [RunningNode], _ start: (String) async throws -> RunningNode) async throws
+            -> Void
+    ) async throws {
+        let site = try SignInSite()
+        defer { site.end() }
+        try await withCluster(pools: site.pools, listener: site.openID(keys)) { cluster in
+            let file = try cluster.write("cluster.key", SignInSite.key)
+            func start(_ name: String) async throws -> RunningNode {
+                try await cluster.start(name, keys: "key_file: \(file)")
+            }
+            let nodes = [try await start("a"), try await start("b"), try await start("c")]
+            for node in nodes { try await node.untilLiving("a", "b", "c") }
+            try await body(site, PlayedBrowser(site.provider, at: nodes[0]), nodes, start)
+        }
+    }
+
+    @Test("each step may come to another node, and a sign-out counts on all, also on one that joins later")
+    func cluster() async throws {
+        try await self.withThree { site, browser, nodes, start in
+            #expect(try browser.comeBack(try await browser.begin(), at: nodes[1]).status == 303)
+            #expect(try nodes.allSatisfy { try browser.isSignedIn(at: $0) })
+            let thief = browser.copy
+            let leaving = try browser.open("/oauth2/sign_out", at: nodes[2])
+            #expect(leaving.status == 303 && browser.session == nil)
+            for node in nodes + [try await start("d")] { try await thief.open(at: node) { $0.status == 303 } }
+        }
+    }
+
+    @Test("one node refreshes a session for all, and old cookies go on")
+    func refreshOnce() async throws {
+        try await self.withThree { site, browser, nodes, _ in
+            let gate = Gate()
+            site.provider.change { $0.lifetime = 2 }
+            try await browser.signIn()
+            site.provider.change { ($0.claims["groups"], $0.gates["/token"]) = (#"["dev"]"#, gate) }
+            try await browser.open { _ in site.provider.refreshes > 0 }
+            // All nodes find the session due while the provider has not answered.
+            let clients = try nodes.map { try $0.client() }
+            for client in clients { try client.send(Request.get("/", "Cookie: \(browser.pairs)")) }
+            #expect(try clients.map { try $0.response().status } == [200, 200, 200])
+            gate.open()
+            for node in nodes {
+                let answer = try await browser.copy.open(at: node) { $0.text != "ops" }
+                #expect(answer.text == "dev" && answer["set-cookie"] != nil && answer["cache-control"] == "private")
+            }
+            try browser.open()
+            #expect(try nodes.allSatisfy { try browser.open(at: $0)["set-cookie"] == nil })
+            #expect(site.provider.refreshes == 1)
+        }
+    }
+
+    @Test("the cluster keeps what is too large for a cookie, and a field has what fits")
+    func longLists() async throws {
+        try await self.withThree("allow: {groups: ops}") { site, browser, nodes, _ in
+            site.provider.change { $0.claims["groups"] = Self.manyGroups }
+            try await browser.signIn()
+            #expect(browser.cookies.allSatisfy { $0.value.count < 200 })
+            for node in nodes {
+                let groups = try await browser.open(at: node) { $0.status == 200 }.text
+                #expect(groups.hasPrefix("ops,group-of-people-0,") && (4_000...4_096).contains(groups.count))
+            }
+        }
+    }
+
+    @Test("a node that has lost a large session asks again, and one that is too large is refused")
+    func lostSession() async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.claims["groups"] = Self.manyGroups }
+            try await browser.signIn()
+            #expect(try browser.isSignedIn())
+            let other = try await RunningNode.start(
+                try configuration(site.yaml("\(site.openID()), pool: main").replacing("name: one", with: "name: two"))
+            )
+            try browser.comeBack(try await browser.begin(at: other), at: other)
+            #expect(try browser.isSignedIn(at: other))
+            await other.beginEnd()
+            try other.untilEnded()
+            site.provider.change { $0.claims["groups"] = "\"\(String(repeating: "x", count: 120_000))\"" }
+            #expect(try await browser.signIn().status == 403)
+        }
+    }
+
+    @Test("a request after a long rest waits for the refresh")
+    func lateRequest() async throws {
+        try await SignInSite.run("allow: {groups: ops}") { site, browser in
+            site.provider.change { $0.lifetime = 2 }
+            try await browser.signIn()
+            site.provider.change { $0.claims["groups"] = #"["dev"]"# }
+            // Nothing but the time tells that tokens have run out.
+            try await Task.sleep(for: .seconds(2))
+            let begin = ContinuousClock.now
+            let status = try browser.open().status
+            // It goes on with what it has where the refresh takes three seconds.
+            #expect(status == 403 || .now - begin >= .seconds(3))
+        }
+    }
+
+    @Test("a session ends at its time, whatever the browser keeps")
+    func end() async throws {
+        try await SignInSite.run("session: 1s") { site, browser in
+            try await browser.signIn()
+            #expect(browser.session != nil)
+            _ = try site.provider.authorize(try await browser.open { $0.status == 303 })
+        }
+    }
+
+    @Test("a sign-out revokes the token and leads to the provider, unless another site asks for it")
+    func signOut() async throws {
+        try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
+            try await browser.signIn()
+            let question = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: cross-site")
+            #expect(try question.text.contains("Sign out?") && browser.isSignedIn())
+            let copy = browser.copy
+            let place = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: same-origin")["location"]
+            let (asked, given) = (PlayedProvider.pairs(place), site.provider.state.now.secrets)
+            // The code, then the tokens: ID, access and refresh.
+            try #require(place?.hasPrefix(site.provider.issuer + "/leave?") == true && given.count == 4)
+            #expect(asked["id_token_hint"] == given[1] && asked["post_logout_redirect_uri"] == "https://a.example/bye")
+            #expect(site.provider.forms(at: "/revoke").map { $0["token"] } == [given[3]])
+            #expect(try !copy.isSignedIn() && browser.open("/oauth2/sign_out").text.contains("You are signed out"))
+        }
+    }
+
+    @Test("sessions outlive a reload and a new key, and end with their own key")
+    func keys() async throws {
+        try await SignInSite.run { site, browser in
+            try await browser.signIn()
+            let new = SignInSite.key.replacing("AAEC", with: "BBEC")
+            for (keys, isKept) in [(SignInSite.key, true), (new + SignInSite.key, true), (new, false)] {
+                _ = try site.directory.write("sticky.key", keys)
+                await browser.node.reloadAsItIs()
+                #expect(try browser.isSignedIn() == isKept)
+            }
+        }
+    }
+
+    @Test(
+        "while the provider is away or slow, who is signed in goes on and others get a page",
+        arguments: ["gone", "500", "slow"]
+    )
+    func away(trouble: String) async throws {
+        try await SignInSite.run { site, browser in
+            site.provider.change { $0.lifetime = 2 }
+            let (stranger, halfway) = (browser.copy, browser.copy)
+            let back = try await halfway.begin()
+            try await browser.signIn()
+            if trouble == "gone" { site.provider.stop() }
+            site.provider.change { state in
+                for path in [Self.facts, "/token"] {
+                    if trouble == "slow" { state.gates[path] = Gate() } else { state.failures[path] = 500 }
+                }
+            }
+            let page = try await stranger.open { $0.status != 303 }
+            #expect(page.status == 503 && page.text.contains("Signing in is not possible right now"))
+            #expect(try browser.isSignedIn() && halfway.comeBack(back).status == 503)
+            #expect(try (0..<5).allSatisfy { _ in try browser.isSignedIn() } && site.provider.refreshes <= 1)
+            #expect(browser.node.warnings.now.contains { $0.hasPrefix("a provider cannot be used") })
+            #expect(try browser.open("/oauth2/sign_out").text.contains("You are signed out"))
+        }
+    }
+
+    @Test("a provider's new key is fetched, and ends no session while it is not shown", arguments: [true, false])
+    func newKey(isShown: Bool) async throws {
+        try await SignInSite.run { site, browser in
+            let other = browser.copy
+            site.provider.change { $0.lifetime = 2 }
+            try await browser.signIn()
+            site.provider.change { ($0.signer, $0.shownKeys, $0.claims["groups"]) = (1, [isShown ? 1 : 0], #""dev""#) }
+            let refreshed = try await browser.open { $0.status != 200 || $0["set-cookie"] != nil }
+            #expect(refreshed.text == (isShown ? "dev" : "ops"))
+            #expect(try await other.signIn().status == (isShown ? 303 : 503))
+        }
+    }
+}
