@@ -49,8 +49,24 @@ struct PageExampleTests {
     @Test("each configuration can be used as it is", arguments: configurations)
     func configuration(_ example: Example) {
         #expect(throws: Never.self) {
-            try Configuration.load(yaml: example.text, file: example.page, checkRegex: { _ in nil })
+            try Configuration.load(
+                yaml: example.text,
+                file: example.page,
+                surroundings: SecretFiles(),
+                checkRegex: { _ in nil }
+            )
         }
+    }
+
+    /// A host that has each file of a secret that an example names.
+    private struct SecretFiles: Surroundings {
+        func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
+            path.hasSuffix(".secret") ? Array("secret".utf8) : try NoSurroundings().bytes(of: path)
+        }
+
+        func paths(matching pattern: String) -> [String] { [] }
+        func identity(of path: String) -> String { path }
+        func variable(_ name: String) -> String? { nil }
     }
 
     /// Where the program's name is among words; a container may have it, too.
