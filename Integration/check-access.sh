@@ -17,7 +17,7 @@ OAUTH2_PROXY=${APUS_OAUTH2_PROXY:-$PROGRAMS/oauth2-proxy/bin/oauth2-proxy}
 
 if [[ ${1:-} != --inside ]]; then
     require_packages apache2-utils chromium chromium-driver curl iproute2 jq openssl python3 util-linux
-    require_python "$PROGRAMS/site" django==5.2.20 django-oauth-toolkit==3.4.2 gunicorn==27.0.1
+    require_python "$PROGRAMS/site" "${APUS_SIGNED_SITE[@]}"
     [[ -n ${APUS_OAUTH2_PROXY:-} ]] || require_program "$PROGRAMS/oauth2-proxy" oauth2-proxy oauth2-proxy=7.15.1
     build_apus
 fi
@@ -94,6 +94,17 @@ expect_shown() {
 # What the application answers a program: ask CURL-OPTION...
 ask() {
     curl --silent --max-time 10 "$@"
+}
+
+check_openid() {
+    local url='https://site.example.com/report?from=1&to=a%26b'
+    (umask 077 && echo secret >/etc/apus/client.secret)
+    start_example 'OpenID Connect'
+    expect_status "a program gets 401 and no sign-in" 401 "$url"
+    expect_status "but what is open to all" 200 https://site.example.com/status
+    browse "$url"
+    expect_shown "OpenID Connect leads people back to their page" "$url" 'GET /report?from=1&to=a%26b' 'x-user: ann@example.com'
+    end_example
 }
 
 check_passwords() {
@@ -195,6 +206,7 @@ replace_system_folders
 make_site_certificate
 start_sites
 start_driver
+check_openid
 check_passwords
 check_authelia
 check_authentik

@@ -13,6 +13,9 @@ APUS_BUILD_PACKAGES=(
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
 # shellcheck disable=SC2034
 APUS_AIOQUIC=aioquic==1.9.3
+# What support/signed_site.py needs.
+# shellcheck disable=SC2034
+APUS_SIGNED_SITE=(django==5.2.20 django-oauth-toolkit==3.4.2 gunicorn==27.0.1)
 
 # Debian installs servers in folders that are not in an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin

@@ -3,7 +3,8 @@
 usage: signed_site.py prepare NAME PASSWORD           makes the database with a user
        gunicorn --pythonpath SUPPORT signed_site:site
 
-SITE_FOLDER in the environment names the folder of the database and of the provider's key.
+SITE_FOLDER in the environment names the folder of the database and of the provider's key. The file `grants` there gets a line for
+each request for tokens. SITE_PROVIDER and SITE_ORIGIN replace the URLs of the provider and of the site.
 """
 
 import os
@@ -18,11 +19,17 @@ from django.http import HttpResponse, StreamingHttpResponse
 from django.utils.html import escape
 
 FOLDER = Path(os.environ["SITE_FOLDER"])
-PROVIDER = "https://login.example.com"
+PROVIDER = os.environ.get("SITE_PROVIDER", "https://login.example.com")
 # The addresses at which clients of the provider get what it tells of a user.
-SITES = ["https://site.example.com", "https://auth.example.com"]
+SITES = [os.environ.get("SITE_ORIGIN", "https://site.example.com"), "https://auth.example.com"]
 PAGE = "http://localhost:3000/page"
 FORM = "<form method=post>{% csrf_token %}{{ form }}<button>Sign in</button></form>"
+
+
+def token_lifetime(request):
+    """The first tokens of Apus run out soon, so that each session has one refresh."""
+    return 4 if request.client.client_id == "apus" and request.grant_type == "authorization_code" else 3600
+
 
 settings.configure(
     SECRET_KEY="for checks alone",
@@ -50,7 +57,13 @@ settings.configure(
         "OIDC_RSA_PRIVATE_KEY": (FOLDER / "provider.key").read_text(),
         "OAUTH2_VALIDATOR_CLASS": f"{__name__}.Claims",
         "SCOPES": {"openid": "who you are", "profile": "your name", "email": "your address"},
-        "PKCE_REQUIRED": False,
+        "PKCE_REQUIRED": lambda client: client == "apus",
+        "ACCESS_TOKEN_EXPIRE_SECONDS": token_lifetime,
+        # A refresh token that is used twice ends its session.
+        "REFRESH_TOKEN_REUSE_PROTECTION": True,
+        "COMPLIANT_BCP_RFC9700_AUTHZ_RESPONSE_ISS": True,
+        "OIDC_RP_INITIATED_LOGOUT_ENABLED": True,
+        "OIDC_RP_INITIATED_LOGOUT_ALWAYS_PROMPT": False,
     },
 )
 django.setup()
@@ -82,7 +95,13 @@ class Claims(OAuth2Validator):
             "email": user.email,
             "email_verified": True,
             "realm_access": {"roles": ["reader", "writer"]},
+            "groups": ["ops", "refreshed"] if request.grant_type == "refresh_token" else ["ops"],
         }
+
+    def validate_grant_type(self, client_id, grant_type, *arguments, **named):
+        with open(FOLDER / "grants", "a") as file:
+            print(grant_type, file=file)
+        return super().validate_grant_type(client_id, grant_type, *arguments, **named)
 
 
 def told(request):
@@ -90,7 +109,7 @@ def told(request):
     lines = [f"{request.method} {request.get_full_path()}", f"at {request.META['SERVER_NAME']}", f"user: {request.user.username}"]
     for name, value in sorted(request.headers.items()):
         name = name.lower()
-        if name.startswith(("remote-", "x-auth-request-", "x-authentik-", "x-user", "x-roles")):
+        if name.startswith(("remote-", "x-auth-request-", "x-authentik-", "x-user", "x-roles", "x-groups", "x-node")):
             # WSGI has bytes as characters of Latin-1.
             lines.append(f"{name}: {value.encode('latin-1').decode()}")
     return "\n".join(lines)
@@ -133,14 +152,16 @@ def prepare(name, password):
     call_command("migrate", verbosity=0)
     User.objects.create_user(name, f"{name}@example.com", password)
     shared = {"skip_authorization": True, "algorithm": Application.RS256_ALGORITHM}
-    Application.objects.create(
-        client_id="oauth2-proxy",
-        client_secret="secret",
-        client_type=Application.CLIENT_CONFIDENTIAL,
-        authorization_grant_type=Application.GRANT_AUTHORIZATION_CODE,
-        redirect_uris=" ".join(f"{site}/oauth2/callback" for site in SITES),
-        **shared,
-    )
+    for client in ("apus", "oauth2-proxy"):
+        Application.objects.create(
+            client_id=client,
+            client_secret="secret",
+            client_type=Application.CLIENT_CONFIDENTIAL,
+            authorization_grant_type=Application.GRANT_AUTHORIZATION_CODE,
+            redirect_uris=" ".join(f"{site}/oauth2/callback" for site in SITES),
+            post_logout_redirect_uris=f"{SITES[0]}/bye",
+            **shared,
+        )
     Application.objects.create(
         client_id="api",
         client_type=Application.CLIENT_PUBLIC,

@@ -26,6 +26,11 @@ PRESS = 'window.isPressed = true; return document.querySelector("form button, fo
 
 def visit(browser, address, name, password):
     browser.open(address)
+    return follow(browser, name, password)
+
+
+def follow(browser, name, password):
+    """Fills in the forms that come; returns the address and the text of the last page."""
     while (wanted := browser.until(WANTED)[0]) in ("button", "password"):
         if wanted == "password":
             browser.run(FILL, name, password)
