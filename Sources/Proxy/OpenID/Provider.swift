@@ -34,7 +34,7 @@ final class Provider: Sendable {
         (self.client, self.eventLoop, self.logger) = (client, eventLoop, logger)
     }
 
-    /// What it says of itself now; throws when it is away. All who ask within some seconds get one answer.
+    /// What it says of itself now, in one answer for all who ask within some seconds; throws when it is away.
     func presentFacts() async throws(SignInFault) -> ProviderFacts {
         let task = self.state.withLockedValue { state in
             if let look = state.look, .now - look.time < Self.freshness { return look.task }
