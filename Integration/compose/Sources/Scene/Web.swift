@@ -34,7 +34,8 @@ package enum Web {
         var request = URLRequest(url: url)
         request.httpMethod = method
         request.httpBody = body
-        let (data, response) = try await session.data(for: request)
+        // In a task that nobody cancels: URLSession deadlocks when a request is cancelled just as it fails.
+        let (data, response) = try await Task { [request] in try await session.data(for: request) }.value
         return Answer(status: (response as? HTTPURLResponse)?.statusCode ?? 0, body: data)
     }
 
