@@ -78,7 +78,7 @@ make_images() {
     done
     rm -rf "$context"
     # Removes images that have lost their names to the new ones.
-    docker image prune --force --filter label=apus.compose >/dev/null
+    docker image prune --force --filter label=apus-compose >/dev/null
 }
 
 # docker-compose, or its successor.

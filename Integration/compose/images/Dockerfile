@@ -3,7 +3,7 @@ ARG BASE
 
 # The front, the backends and the client: one program each, without systemd.
 FROM ${BASE} AS tools
-LABEL apus.compose=tools
+LABEL apus-compose=tools
 COPY pebble /usr/local/bin/pebble
 # aioquic, which Debian 12 has not.
 COPY python /opt/python
@@ -16,7 +16,7 @@ CMD ["sleep", "infinity"]
 
 # A host of the load balancer: the package as a user would install it, and its configuration.
 FROM ${BASE} AS host
-LABEL apus.compose=host
+LABEL apus-compose=host
 COPY packages/apus.deb /srv/apus.deb
 RUN DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /srv/apus.deb \
     && (umask 077 && apus keygen >/etc/apus/cluster.key) \
