@@ -20,8 +20,10 @@ extension Route {
 
     /// An element of `pools`.
     package struct Share: Sendable, Equatable {
-        /// Index of the pool in ``Configuration/pools``.
-        package var pool: Int
+        /// Index of the pool in ``Configuration/pools``; nil where the share has a ``status``.
+        package var pool: Int?
+        /// The error, 400 to 599, with which the node answers the requests of this share.
+        package var status: Int?
         /// Its part of the sum of all weights, 0 to 1,000,000; 0 takes nothing.
         ///
         /// Default 1.

@@ -16,6 +16,12 @@ extension ErrorTextTests {
             ".pools: all weights are 0, so that no pool would serve; give one a weight of 1 or more"
         ),
         fault("- {pools: [{pool: api, weight: -1}]}", 38, ".pools[0].weight: must be 0 to 1000000, got -1"),
+        fault("- {pools: [{status: 200}]}", 27, ".pools[0].status: must be 400 to 599, got 200"),
+        fault(
+            "- {pools: [{pool: api, status: 500}]}",
+            25,
+            ".pools[0].pool: pool and status exclude each other; keep one"
+        ),
         fault("- {pools: [{pool: api}, {pool: api}]}", 38, ".pools[1].pool: api is listed twice; add the weights"),
         fault("- {pool: api, split_key: path}", 32, ".split_key: has no effect without pools; remove it"),
         fault(

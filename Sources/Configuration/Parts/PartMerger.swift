@@ -152,7 +152,8 @@ extension Route {
         switch target {
         case .pool(let pool): route.target = .pool(index(pool))
         case .split(let shares, let key):
-            route.target = .split(shares.map { Share(pool: index($0.pool), weight: $0.weight) }, key: key)
+            let renumbered = shares.map { Share(pool: $0.pool.map(index), status: $0.status, weight: $0.weight) }
+            route.target = .split(renumbered, key: key)
         // Its names are those of the file's pools.
         case .named, .redirect, .respond: break
         }

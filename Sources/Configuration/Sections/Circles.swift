@@ -50,7 +50,7 @@ extension Route {
     fileprivate var pools: [Int] {
         switch target {
         case .pool(let pool): [pool]
-        case .split(let shares, _): shares.filter { $0.weight > 0 }.map(\.pool)
+        case .split(let shares, _): shares.filter { $0.weight > 0 }.compactMap(\.pool)
         // What a map names is known for each request only; whoever sends one round is turned back then.
         case .named, .redirect, .respond: []
         }

@@ -46,8 +46,12 @@ extension Route {
         var seen: Set<Int> = []
         let fields = list.list(of: "pools with a weight each", limit: splitLimit)
         let shares = fields.compactMap { field -> Share? in
-            guard let section = Section(field, keys: ["pool", "weight"]) else { return nil }
+            guard let section = Section(field, keys: ["pool", "status", "weight"]) else { return nil }
             let weight = section.read("weight", default: 1) { $0.integer(in: 0...1_000_000) }
+            if let status = section.field("status") {
+                section.field("pool")?.fail("pool and status exclude each other; keep one")
+                return status.integer(in: 400...599).map { Share(status: $0, weight: weight) }
+            }
             guard let named = section.required("pool", "which pool the weight is for"), let pool = pools.index(named)
             else { return nil }
             if !seen.insert(pool).inserted {

@@ -98,7 +98,8 @@ extension Route.Target {
     fileprivate func summary(pools: [String]) -> String {
         switch self {
         case .pool(let pool): pools[pool]
-        case .split(let shares, _): shares.map { "\(pools[$0.pool]) (\($0.weight))" }.joined(separator: ", ")
+        case .split(let shares, _):
+            shares.map { "\($0.pool.map { pools[$0] } ?? "fixed answer") (\($0.weight))" }.joined(separator: ", ")
         case .named(let text, _): text
         case .redirect: "redirect"
         case .respond: "fixed answer"

@@ -1,33 +1,29 @@
-import ApusConfiguration
+package import ApusConfiguration
 
 /// Chooses one of several pools for each request, in exact proportion to their weights on the mean.
 package struct WeightedSplit: Sendable {
-    /// Pools with a weight above 0.
-    private let pools: [Int]
-    /// For each of these pools, the sum of the weights up to and including its own.
+    /// Those with a weight above 0.
+    private let shares: [Route.Share]
+    /// For each of them, the sum of the weights up to and including its own.
     private let bounds: [UInt64]
     /// The part of requests by which they are assigned to pools; ``HashSource/none`` for a random choice.
     package let key: HashSource
 
     init(_ shares: [Route.Share], key: Pool.HashKey?) {
-        var pools: [Int] = []
+        self.shares = shares.filter { $0.weight > 0 }
         var bounds: [UInt64] = []
-        for share in shares where share.weight > 0 {
-            pools.append(share.pool)
-            bounds.append((bounds.last ?? 0) + UInt64(share.weight))
-        }
-        self.pools = pools
+        for share in self.shares { bounds.append((bounds.last ?? 0) + UInt64(share.weight)) }
         self.bounds = bounds
         self.key = key.map(HashSource.init) ?? .none
     }
 
-    /// The pool for a number that is spread evenly over all of `UInt64`.
+    /// The share for a number that is spread evenly over all of `UInt64`; nil where none has a weight.
     ///
     /// Numbers keep their pool when weights change, as far as the new weights allow: pools lie next to one another.
-    package func pool(for number: UInt64) -> Int {
-        guard let total = self.bounds.last else { return 0 }
+    package func share(for number: UInt64) -> Route.Share? {
+        guard let total = self.bounds.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high
-        return self.pools[self.bounds.firstIndex { point < $0 } ?? 0]
+        return self.shares[self.bounds.firstIndex { point < $0 } ?? 0]
     }
 
     /// Spreads a hash key, so that the choice of the pool says nothing about the choice of a backend by the same key.

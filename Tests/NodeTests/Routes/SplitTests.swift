@@ -67,6 +67,13 @@ struct SplitTests {
         #expect(Set(try await texts(route, Array(repeating: Request.get(), count: 200))) == ["b"])
     }
 
+    @Test("the node answers a share that has a status")
+    func status() async throws {
+        let route = "{pools: [{pool: a}, {status: 500}]}"
+        let went = try await texts(route, Array(repeating: Request.get(), count: 100))
+        #expect(went.contains("a") && went.contains { $0.contains("500") } && Set(went).count == 2)
+    }
+
     @Test("with a key the same user stays with the same pool, and users are split by weight")
     func sticky() async throws {
         let route = "{pools: [{pool: a, weight: 50}, {pool: b, weight: 50}], split_key: {header: x-user}}"

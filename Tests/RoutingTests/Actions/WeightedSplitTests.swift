@@ -15,7 +15,7 @@ import Testing
         let split = self.split(weights)
         let steps: UInt64 = 100_000
         var counts = weights.map { _ in 0 }
-        for step in 0..<steps { counts[split.pool(for: step &* (UInt64.max / steps))] += 1 }
+        for step in 0..<steps { counts[split.share(for: step &* (UInt64.max / steps))?.pool ?? 0] += 1 }
         let total = weights.reduce(0, +)
         for (count, weight) in zip(counts, weights) {
             #expect(abs(Double(count) / Double(steps) - Double(weight) / Double(total)) < 0.001)
@@ -25,8 +25,8 @@ import Testing
 
     @Test func the_ends_belong_to_pools_that_have_a_weight() {
         let split = self.split([0, 2, 3, 0])
-        #expect(split.pool(for: 0) == 1)
-        #expect(split.pool(for: .max) == 2)
+        #expect(split.share(for: 0)?.pool == 1)
+        #expect(split.share(for: .max)?.pool == 2)
     }
 
     @Test func a_canary_that_grows_keeps_those_it_has() {
@@ -34,13 +34,13 @@ import Testing
         var random = FastGenerator(seed: 3)
         for _ in 0..<10_000 {
             let number = random.next()
-            if small.pool(for: number) == 1 { #expect(large.pool(for: number) == 1) }
+            if small.share(for: number)?.pool == 1 { #expect(large.share(for: number)?.pool == 1) }
         }
     }
 
     @Test func keys_that_differ_little_are_spread() {
         let split = self.split([1, 1])
-        let counts = (0..<10_000).map { split.pool(for: WeightedSplit.spread(UInt64($0))) }.reduce(0, +)
+        let counts = (0..<10_000).map { split.share(for: WeightedSplit.spread(UInt64($0)))?.pool ?? 0 }.reduce(0, +)
         #expect((4_600...5_400).contains(counts))
     }
 }

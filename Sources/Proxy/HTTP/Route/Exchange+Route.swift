@@ -1,4 +1,5 @@
 import Access
+import ApusConfiguration
 import Backends
 import Balancing
 import HTTPWire
@@ -57,7 +58,9 @@ extension Exchange {
         case .pool(let pool): index = pool
         case .split(let split):
             let (number, hasCookie) = self.splitNumber(split, raw)
-            index = split.pool(for: number)
+            let share = split.share(for: number)
+            guard let pool = share?.pool else { return .answer(.error(share?.status ?? 503)) }
+            index = pool
             forwarding.hasSplitCookie = hasCookie
         case .named(let pool):
             // Without one, only the proof has told that there is none for this client.
