@@ -2,6 +2,8 @@
 ///
 /// The file's routes come first, but for a last one that takes every request, which keeps what nobody else wants. In between, the
 /// more exact route comes first: an exact host before a pattern before none, then the longer path.
+///
+/// On an ``OpenedListener`` the order is that of Gateway API, and objects may share a host and path.
 struct AddedRoutes {
     /// A host and a path, which one object has alone.
     private struct Claim: Hashable {
@@ -32,17 +34,20 @@ struct AddedRoutes {
         var host: Int
         /// The longer, the lower.
         var path: Int
+        /// The more there are on method, header fields and parameters, the lower; 0 on the file's listeners.
+        var conditions = 0
         /// In which order they came: older objects first, each with its routes in its own order.
         var number: Int
 
         static func < (one: Self, other: Self) -> Bool {
-            (one.host, one.path, one.number) < (other.host, other.path, other.number)
+            (one.host, one.path, one.conditions, one.number) < (other.host, other.path, other.conditions, other.number)
         }
     }
 
     /// Routes of a listener, the added ones included.
     private static let limit = 65_536
 
+    private let isOpened: Bool
     private let first: [Route]
     /// The file's route for all requests that no other one takes.
     private let last: Route?
@@ -52,8 +57,12 @@ struct AddedRoutes {
     private var owners: [Claim: String] = [:]
     private var added: [(rank: Rank, route: Route)] = []
 
+    /// For an ``OpenedListener``.
+    init() { (first, last, isOpened) = ([], nil, true) }
+
     /// `listener`: As the file has it.
     init(to listener: Listener) {
+        isOpened = false
         let isRest = listener.routes.last?.takesTheRest == true
         last = isRest ? listener.routes.last : nil
         first = listener.routes.dropLast(isRest ? 1 : 0)
@@ -82,7 +91,9 @@ struct AddedRoutes {
         if case .regex(let expression) = path, let written = part.writtenPaths[expression] { path = .prefix(written) }
         let origin = part.origin
         for claim in Self.claims(of: route.match, path: path) {
-            if let owner = owner(of: claim), owner != origin {
+            if isOpened {
+                free.append(claim.host)
+            } else if let owner = owner(of: claim), owner != origin {
                 refusal = refusal ?? "\(claim.text) belongs to \(owner), which was there first; change one of them"
             } else {
                 owners[claim] = origin
@@ -98,11 +109,30 @@ struct AddedRoutes {
         for hosts in groups {
             var route = route
             route.match.hosts = hosts.compactMap(\.self)
-            let host = Self.rank(hosts.first ?? nil, like: route.match.hostExpression)
-            let rank = Rank(host: host, path: Self.rank(path), number: added.count)
+            let host = Self.rank(hosts.first ?? nil, like: isOpened ? nil : route.match.hostExpression)
+            var rank = Rank(host: host, path: Self.rank(path), number: added.count)
+            if isOpened { Self.adjust(&rank, for: route.match, path: path, of: part) }
             added.append((rank, route))
         }
         return refusal
+    }
+
+    /// Puts whole paths before expressions before prefixes; then a method counts, then header fields, then parameters.
+    ///
+    /// The routes of the object that opens the listener come last for their hosts.
+    private static func adjust(
+        _ rank: inout Rank,
+        for match: Route.Match,
+        path: Route.Path?,
+        of part: ConfigurationPart
+    ) {
+        switch path {
+        case .exact: rank.path = .min
+        case .regex: rank.path = .min + 1
+        case .prefix, nil: if !part.openedListeners.isEmpty { rank.path = .max }
+        }
+        // A route has at most 64 conditions of each kind.
+        rank.conditions = -((match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count)
     }
 
     /// Whose a host and path is; a route of the file for a whole host has all its paths, too.

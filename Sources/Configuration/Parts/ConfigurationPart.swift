@@ -20,6 +20,13 @@ package struct ConfigurationPart: Sendable, Equatable {
     /// Whether the node's operator has written it: then it may name the proxies in front of listeners.
     package var isOperators = false
 
+    /// The listeners that it opens besides the file's.
+    package var openedListeners: [OpenedListener] = []
+    /// By the name of an opened listener that gets its routes, that one's ``OpenedListener/model``.
+    ///
+    /// A part that has any gives no routes to the file's listeners.
+    package var listenerModels: [String: String] = [:]
+
     /// What routes answer, with 503, that must not open since their rules cannot be applied.
     package static let closedText = "The configuration of this site has an error.\n"
 

@@ -45,6 +45,8 @@ package struct PartMerger {
                 routes[listener.name] = AddedRoutes(to: listener)
             }
         }
+        let opened = parts.flatMap(\.openedListeners)
+        for listener in opened { routes[listener.name] = AddedRoutes() }
         if listeners != self.listeners { known = [:] }
         self.listeners = listeners
         var next = [String: Known](minimumCapacity: parts.count)
@@ -53,7 +55,8 @@ package struct PartMerger {
         let ages = parts.map { ($0.created, $0.origin) }
         let order = parts.indices.sorted { ages[$0] < ages[$1] }
         for part in order.lazy.map({ parts[$0] }) {
-            guard let open = listeners[part.source] else { continue }
+            guard let own = listeners[part.source] else { continue }
+            let open = part.listenerModels.isEmpty ? own : part.listenerModels.compactMapValues { own[$0] }
             let read =
                 known[part.origin].flatMap { $0.part == part ? $0 : nil }
                 ?? Known(part, PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile))
@@ -62,6 +65,7 @@ package struct PartMerger {
         }
         known = next
         whole.finish()
+        whole.open(opened)
         return (whole.configuration, whole.faults)
     }
 
@@ -140,6 +144,17 @@ package struct PartMerger {
                 if let problem = configuration.listeners[index].certifyRoutes(except: unordered) {
                     faults.append(PartFault(origin: "listener \(name)", path: "tls", message: problem, isWarning: true))
                 }
+            }
+        }
+
+        /// Adds listeners; their models are complete by now, with the proxies in front of them.
+        mutating func open(_ opened: [OpenedListener]) {
+            let models = configuration.listeners
+            for listener in opened.sorted(by: { $0.port < $1.port }) {
+                guard let model = models.first(where: { $0.name == listener.model }),
+                    let added = routes.removeValue(forKey: listener.name)
+                else { continue }
+                configuration.listeners.append(listener.made(like: model, routes: added.routes))
             }
         }
     }
