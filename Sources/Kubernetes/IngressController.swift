@@ -1,7 +1,7 @@
 package import ApusConfiguration
 import Synchronization
 
-/// Has a node serve the Ingresses of an API server: it follows the objects, translates them, and reports back.
+/// Has a node serve the Ingresses and Gateways of an API server: it follows the objects, translates them, and reports back.
 package final class IngressController: Sendable {
     /// What the controller needs of its node.
     package struct Node: Sendable {
@@ -29,11 +29,27 @@ package final class IngressController: Sendable {
         }
     }
 
+    /// What the translations ask of modules that this one does not have.
+    package struct Checks: Sendable {
+        /// Gives what is wrong with a PCRE2 expression.
+        var regex: @Sendable (String) -> String?
+        var isUsable: @Sendable (SuppliedCertificate) -> Bool
+
+        package init(
+            regex: @escaping @Sendable (String) -> String?,
+            isUsable: @escaping @Sendable (SuppliedCertificate) -> Bool
+        ) {
+            (self.regex, self.isUsable) = (regex, isUsable)
+        }
+    }
+
     private struct State {
         /// By the key of a Service, its ports that pools need.
         var ports: [String: Set<ServicePort>] = [:]
         /// Keys of the Ingresses that are served; nil until all objects are in force for the first time.
         var served: [String]?
+        /// What has to be written of the Gateways and routes that are in force.
+        var writes: [any PendingWrite] = []
         /// Why a status or an event was last not written, and until when that is said.
         var writeTrouble: (text: String, until: ContinuousClock.Instant)?
     }
@@ -46,15 +62,14 @@ package final class IngressController: Sendable {
 
     private let source: KubernetesSource
     private let server: APIServer
-    private let checkRegex: @Sendable (String) -> String?
+    private let checks: Checks
     private let store = ObjectStore()
     private let watches: [any KindWatch]
     private let kinds: [String]
     private let state = Mutex(State())
 
-    /// `checkRegex`: Gives what is wrong with a PCRE2 expression.
-    package init(_ source: KubernetesSource, server: APIServer, checkRegex: @escaping @Sendable (String) -> String?) {
-        (self.source, self.server, self.checkRegex) = (source, server, checkRegex)
+    package init(_ source: KubernetesSource, server: APIServer, checks: Checks) {
+        (self.source, self.server, self.checks) = (source, server, checks)
         watches = source.watches(into: store)
         kinds = watches.map(\.name)
     }
@@ -73,8 +88,10 @@ package final class IngressController: Sendable {
         } catch {
             return SourceState(trouble: "the API server \(error.text)")
         }
-        var translator = IngressTranslator(source, checkRegex: checkRegex)
-        return translator.translate(store.objects, for: IngressSite.Listener.all(of: file)).state
+        var translator = ObjectTranslator(source, checks: checks)
+        var state = translator.translate(store.objects, for: IngressSite.Listener.all(of: file)).state
+        state.trouble = trouble
+        return state
     }
 
     /// Works until it is cancelled.
@@ -95,30 +112,34 @@ package final class IngressController: Sendable {
     // MARK: Routes
 
     private func translate(for node: Node) async {
-        var translator = IngressTranslator(source, checkRegex: checkRegex)
-        var applied: (state: SourceState, listeners: [IngressSite.Listener])?
+        var translator = ObjectTranslator(source, checks: checks)
+        var applied: (state: SourceState, listeners: [IngressSite.Listener], mayWrite: Bool)?
         var pause = Self.interval
         while await Self.pause(pause) {
             pause = Self.interval
             guard store.knows(kinds) else { continue }
             let (listeners, trouble) = (IngressSite.Listener.all(of: node.file()), self.trouble)
+            let mayWrite = knowsGateways
             let isChanged = store.change { objects in
                 defer { objects.needsTranslation = false }
                 return objects.needsTranslation
             }
-            guard isChanged || applied?.listeners != listeners || applied?.state.trouble != trouble else { continue }
+            let isSame =
+                applied?.listeners == listeners && applied?.state.trouble == trouble && applied?.mayWrite == mayWrite
+            guard isChanged || !isSame else { continue }
             let began = ContinuousClock.now
             var outcome = translator.translate(store.objects, for: listeners)
             outcome.state.trouble = trouble
+            if !mayWrite { outcome.writes = [] }
             // New pools find their backends there, and old ones keep theirs until they are gone.
             need(outcome.ports, forgettingOthers: false, node)
             if outcome.state == applied?.state ? true : await node.apply(outcome.state) {
                 let isFirst = state.withLock { state in
-                    defer { state.served = outcome.served }
+                    defer { (state.served, state.writes) = (outcome.served, outcome.writes) }
                     return state.served == nil
                 }
                 need(outcome.ports, forgettingOthers: true, node)
-                applied = (outcome.state, listeners)
+                applied = (outcome.state, listeners, mayWrite)
                 if !isFirst { pause = min(max(pause, (.now - began) * Self.pauseFactor), Self.pauseMax) }
             } else {
                 (applied, pause) = (nil, .seconds(1))
@@ -128,8 +149,19 @@ package final class IngressController: Sendable {
 
     private var trouble: String? {
         if let trouble = store.trouble { return "the API server \(trouble); all stays as it was last known" }
-        guard let (text, until) = state.withLock({ $0.writeTrouble }), until > .now else { return nil }
-        return "the API server \(text); statuses or events are not written"
+        if let (text, until) = state.withLock({ $0.writeTrouble }), until > .now {
+            return "the API server \(text); statuses or events are not written"
+        }
+        // A cluster without Gateway API is usual, and missing rights are a mistake.
+        let forbidden = store.refusals.filter { $0.value.status == 403 }.min { $0.key < $1.key }
+        return forbidden.map { "the API server \($0.value.text); Gateways are not kept up to date" }
+    }
+
+    /// Whether the server tells all objects of Gateway API: without some, statuses would be wrong and Services deleted.
+    private var knowsGateways: Bool {
+        // Releases of Gateway API before 1.1 have no GRPCRoute.
+        source.gateways != nil && store.isLive(kinds)
+            && store.refusals.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
     }
 
     // MARK: Backends
@@ -170,8 +202,9 @@ package final class IngressController: Sendable {
     private func report(_ node: Node) async {
         var reporter = IngressReporter(source)
         while await Self.pause(.seconds(1)) {
-            guard store.isLive(kinds), let served = state.withLock({ $0.served }) else { continue }
-            let due = reporter.due(served: served, faults: node.faults(), in: store.objects)
+            guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
+            else { continue }
+            let due = reporter.due(served: served, writes: writes, faults: node.faults(), in: store.objects)
             guard !due.isEmpty else { continue }
             // Of the members that hear from the server, the first by name writes; two writers in a split do no harm.
             guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {

@@ -6,7 +6,7 @@ import Glibc
 package import Kubernetes
 import ServiceLifecycle
 
-/// Has the node serve the Ingresses of Kubernetes, as long as it runs.
+/// Has the node serve the Ingresses and Gateways of Kubernetes, as long as it runs.
 struct IngressService: Service {
     private let controller: IngressController
     private let node: IngressController.Node
@@ -43,9 +43,11 @@ extension Node {
 
     /// Nil where the configuration names no API server.
     static func ingressController(for configuration: Configuration) -> IngressController? {
-        configuration.kubernetes.map { source in
-            IngressController(source, server: self.apiServer(of: source)) { self.validateRegularExpression($0) }
-        }
+        let checks = IngressController.Checks(
+            regex: { self.validateRegularExpression($0) },
+            isUsable: { self.validateFile(.suppliedCertificate($0), isStrict: false).allSatisfy(\.isWarning) }
+        )
+        return configuration.kubernetes.map { IngressController($0, server: self.apiServer(of: $0), checks: checks) }
     }
 
     package static func apiServer(of source: KubernetesSource) -> APIServer {

@@ -117,7 +117,8 @@ struct ObjectTests {
         let head = "apiVersion: networking.k8s.io/v1, kind: Ingress"
         let text = """
             \u{FEFF}--- # first
-            {\(head), metadata: {name: a, creationTimestamp: null}, spec: {\(rules)}, status: {loadBalancer: {}}}
+            {\(head), metadata: {name: a, creationTimestamp: null, generation: 1}, spec: {\(rules)},
+              status: {loadBalancer: {}}}
             ---
             kind: Service
             ---
@@ -127,7 +128,7 @@ struct ObjectTests {
             """
         var review = IngressReview()
         let errors = review.read(Array(text.replacing("\n", with: "\r\n").utf8), file: "a.yaml")
-        #expect(errors.count == 1 && errors[0].hasPrefix("a.yaml:8: error: "))
+        #expect(errors.count == 1 && errors[0].hasPrefix("a.yaml:9: error: "))
         let findings = review.findings { _ in nil }
         #expect(findings.map { "\($0.name) \($0.faults.count)" } == ["default/a 0", "default/b 1", "default/c 1"])
     }

@@ -9,7 +9,7 @@ import Testing
 struct World {
     var objects = KnownObjects()
     private let file: Configuration
-    private var translator: IngressTranslator
+    private var translator: ObjectTranslator
     private var merger = PartMerger()
 
     /// `keys`: More keys of the section `kubernetes`, each behind a comma.
@@ -20,7 +20,11 @@ struct World {
             \(top)
             """
         file = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
-        translator = IngressTranslator(try #require(file.kubernetes)) { _ in nil }
+        let checks = IngressController.Checks(
+            regex: { $0 == "(" ? "is no expression" : nil },
+            isUsable: { $0.chain != $0.key }
+        )
+        translator = ObjectTranslator(try #require(file.kubernetes), checks: checks)
     }
 
     var source: KubernetesSource { get throws { try #require(file.kubernetes) } }
@@ -66,12 +70,15 @@ struct World {
         var whole: Configuration
         var faults: [String]
         var ports: Set<String>
+        var writes: [any PendingWrite]
 
         /// Those of the listener with TLS, which has no redirects to itself.
         var routes: [Route] { whole.listeners[1].routes }
 
         /// Where each leads: to a pool by its name, or to a status.
-        var targets: [String] {
+        var targets: [String] { targets(of: routes) }
+
+        func targets(of routes: [Route]) -> [String] {
             routes.map { route in
                 switch route.target {
                 case .pool(let index): whole.pools[index].name
@@ -89,7 +96,8 @@ struct World {
         return Outcome(
             whole: whole,
             faults: (outcome.state.faults + faults).map(\.description),
-            ports: Set(outcome.ports.map(\.name))
+            ports: Set(outcome.ports.map(\.name)),
+            writes: outcome.writes
         )
     }
 }

@@ -33,6 +33,8 @@ package struct KubernetesSource: Sendable, Equatable {
     package var publishedService: String?
     /// Addresses or host names that are written there in its place.
     package var publishedAddresses: [String] = []
+    /// How Gateways are served; nil, the default, where they are not.
+    package var gateways: GatewaySettings?
 
     package init(listeners: [String]) { self.listeners = listeners }
 
@@ -50,12 +52,12 @@ package struct KubernetesSource: Sendable, Equatable {
 extension KubernetesSource {
     private static let listLimit = 256
 
-    /// `listeners`: Those of the file.
-    static func read(_ field: Field, among listeners: [Listener]) -> Self? {
+    /// `listeners`, `others`: Those of the file, and where else the node listens.
+    static func read(_ field: Field, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
         let keys = [
             "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",
             "exclusive_hosts", "external_hosts", "config_map", "default_certificate", "publish_service",
-            "publish_address",
+            "publish_address", "gateways",
         ]
         guard let section = Section(field, keys: keys) else { return nil }
         var source = Self(listeners: PartSource.kubernetes.readListeners(section, among: listeners))
@@ -78,6 +80,8 @@ extension KubernetesSource {
             section.field("publish_service")?.fail("publish_service and publish_address exclude each other; keep one")
             source.publishedAddresses = addresses.list(of: "addresses", limit: listLimit).compactMap(readAddress)
         }
+        let taken = (listeners.map(\.address) + others).compactMap(\.self)
+        source.gateways = section.readOptional("gateways") { GatewaySettings.read($0, beside: taken) }
         return source.listeners.isEmpty ? nil : source
     }
 
@@ -92,7 +96,7 @@ extension KubernetesSource {
         return url.origin
     }
 
-    private static func readObject(_ field: Field) -> String? {
+    static func readObject(_ field: Field) -> String? {
         let expected = "a namespace and a name, such as apus/apus"
         guard let text = field.text(expecting: expected) else { return nil }
         let names = text.split(separator: "/", omittingEmptySubsequences: false)

@@ -50,6 +50,7 @@ extension Configuration {
             to: listeners.map(\.listener)
         )
         checkCertificates(section, certificates, listeners: listeners, cluster: cluster)
+        let others = [health?.address, cluster?.address, admin] + operators.map(\.endpoint)
         return Configuration(
             node: section.read("node", default: .defaults, NodeSettings.read),
             cluster: cluster,
@@ -67,7 +68,9 @@ extension Configuration {
             resolver: section.read("resolver", default: ResolverSettings(), ResolverSettings.read),
             traces: traces,
             docker: section.readOptional("docker") { DockerSource.read($0, among: listeners.map(\.listener)) },
-            kubernetes: section.readOptional("kubernetes") { .read($0, among: listeners.map(\.listener)) },
+            kubernetes: section.readOptional("kubernetes") {
+                .read($0, among: listeners.map(\.listener), beside: others)
+            },
             maps: maps,
             rollouts: section.readOptional("rollout", Rollouts.read)
         )

@@ -27,19 +27,28 @@ extension APIObject {
 struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The label by which an EndpointSlice names its Service.
     static let serviceLabel = "kubernetes.io/service-name"
+    /// How the labels and annotations begin that Apus writes.
+    static let ownLabelPrefix = "apus/"
 
     var name: String
     var namespace: String?
     var uid: String?
+    var generation: Int?
     /// RFC 3339 in UTC.
     var creationTimestamp: String?
     /// Only those for controllers of Ingresses: others may hold whole copies of the object.
     var annotations: [String: String]?
-    /// Only ``serviceLabel``.
+    /// Only ``serviceLabel`` and those of Apus; of a Namespace all.
     var labels: [String: String]?
 
     /// `NAMESPACE/NAME`, or the name of an object without a namespace.
     var key: String { namespace.map { "\($0)/\(name)" } ?? name }
+
+    /// The namespace of an object that has one.
+    var home: String { namespace ?? "default" }
+
+    /// Sorts the oldest first, and those of one second by their keys.
+    var age: (String, String) { (creationTimestamp ?? "", key) }
 
     /// Seconds since 1970; an object that no server has seen yet is younger than all others.
     var created: Int {
@@ -51,12 +60,16 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         name = try fields.decode(String.self, forKey: .name)
         namespace = try fields.decodeIfPresent(String.self, forKey: .namespace)
         uid = try fields.decodeIfPresent(String.self, forKey: .uid)
+        // The review of manifests gives it as a text, and has no use for it.
+        generation = try? fields.decodeIfPresent(Int.self, forKey: .generation)
         creationTimestamp = try fields.decodeIfPresent(String.self, forKey: .creationTimestamp)
         let all = try fields.decodeIfPresent([String: String].self, forKey: .annotations)
         annotations = all?.filter { IngressAnnotations.isForControllers($0.key) }
         if annotations?.isEmpty == true { annotations = nil }
-        let service = try fields.decodeIfPresent([String: String].self, forKey: .labels)?[Self.serviceLabel]
-        labels = service.map { [Self.serviceLabel: $0] }
+        labels = try fields.decodeIfPresent([String: String].self, forKey: .labels)?.filter {
+            $0.key == Self.serviceLabel || $0.key.hasPrefix(Self.ownLabelPrefix)
+        }
+        if labels?.isEmpty == true { labels = nil }
     }
 }
 
@@ -68,8 +81,13 @@ struct KnownObjects: Sendable {
     var slices: [String: EndpointSlice] = [:]
     var secrets: [String: Secret] = [:]
     var configMaps: [String: ConfigMap] = [:]
-    /// Those that the configuration's selector finds.
+    /// Those that the configuration's selector finds; without one all, where Gateways are served.
     var namespaces: [String: Namespace] = [:]
+    var gatewayClasses: [String: GatewayObject<GatewayClass>] = [:]
+    var gateways: [String: GatewayObject<Gateway>] = [:]
+    var httpRoutes: [String: GatewayObject<HTTPRoute>] = [:]
+    var grpcRoutes: [String: GatewayObject<GRPCRoute>] = [:]
+    var grants: [String: ReferenceGrant] = [:]
     /// By the key of a Service, those of its EndpointSlices.
     var slicesOfServices: [String: Set<String>] = [:]
     /// Whether routes, pools or certificates may have changed.

@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Base
 
 /// A Service of Kubernetes.
@@ -16,6 +17,19 @@ struct ServiceObject: APIObject {
         var externalIPs: [String]?
         var externalName: String?
         var ipFamilies: [String]?
+        // The Services of Gateways copy these.
+        var selector: [String: String]?
+        var ipFamilyPolicy: String?
+        var externalTrafficPolicy: String?
+        var loadBalancerClass: String?
+        var loadBalancerSourceRanges: [String]?
+    }
+
+    /// Where clients reach it: IP addresses and host names, sorted.
+    var addresses: [String] {
+        var texts = (status?.addresses.compactMap { $0.ip ?? $0.hostname } ?? []) + (spec.externalIPs ?? [])
+        if texts.isEmpty, spec.type != "LoadBalancer", let own = spec.clusterIP, own != "None" { texts = [own] }
+        return Set(texts).sorted()
     }
 
     /// The host that it stands for, in the place of pods; nil for other kinds of Services.
@@ -30,7 +44,8 @@ struct ServiceObject: APIObject {
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changedServices.insert(key) }
-        if old?.spec != new?.spec { objects.needsTranslation = true }
+        let isOfGateway = (new ?? old)?.metadata.labels?[GatewayServices.modelLabel] != nil
+        if old?.spec != new?.spec || isOfGateway { objects.needsTranslation = true }
     }
 }
 
@@ -39,8 +54,22 @@ struct NamedPort: Codable, Equatable {
     var name: String?
     var port: Int?
     var `protocol`: String?
+    var appProtocol: String?
+    /// Nil where it is a name.
+    var targetPort: Int?
 
     var isTCP: Bool { self.protocol ?? "TCP" == "TCP" }
+}
+
+extension NamedPort {
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        name = try fields.decodeIfPresent(String.self, forKey: .name)
+        port = try fields.decodeIfPresent(Int.self, forKey: .port)
+        self.protocol = try fields.decodeIfPresent(String.self, forKey: .protocol)
+        appProtocol = try fields.decodeIfPresent(String.self, forKey: .appProtocol)
+        targetPort = try? fields.decodeIfPresent(Int.self, forKey: .targetPort)
+    }
 }
 
 struct EndpointSlice: APIObject {
@@ -106,6 +135,12 @@ struct Secret: APIObject {
 
     var keys: [String] { data?.keys.sorted() ?? [] }
 
+    /// For no hosts yet; nil without `tls.crt` and `tls.key`.
+    var certificate: SuppliedCertificate? {
+        guard let chain = self["tls.crt"], let key = self["tls.key"], !chain.isEmpty else { return nil }
+        return SuppliedCertificate(name: "secret \(metadata.key)", chain: chain, key: key, hosts: [])
+    }
+
     subscript(key: String) -> [UInt8]? { data?[key].flatMap { Base64.decode(Array($0.utf8)) } }
 }
 
@@ -122,4 +157,13 @@ struct Namespace: APIObject {
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.namespaces }
 
     var metadata: ObjectMetadata
+
+    private struct Labelled: Decodable { var labels: [String: String]? }
+
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
+        // The listeners of Gateways choose namespaces by them.
+        metadata.labels = try fields.decode(Labelled.self, forKey: .metadata).labels
+    }
 }

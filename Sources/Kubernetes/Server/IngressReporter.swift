@@ -1,10 +1,10 @@
 package import ApusConfiguration
 import Base
 
-/// Tells the authors of Ingresses where these are served and what is wrong with them, by their status and by events.
+/// Tells the authors of objects where these are served and what is wrong with them, by their status and by events.
 struct IngressReporter {
     /// One request that is due.
-    struct Report {
+    struct Report: Sendable {
         var id: String
         var method: String
         var path: String
@@ -14,7 +14,7 @@ struct IngressReporter {
     }
 
     /// Another controller may write the same status; the two then take turns slowly.
-    private static let statusInterval = Duration.seconds(60)
+    static let statusInterval = Duration.seconds(60)
     /// Servers forget events after an hour.
     private static let eventInterval = Duration.seconds(1_200)
     static let retryInterval = Duration.seconds(15)
@@ -26,13 +26,17 @@ struct IngressReporter {
     init(_ source: KubernetesSource) { self.source = source }
 
     /// What is to be sent now; `served`: Keys of the Ingresses that are served.
-    mutating func due(served: [String], faults: [PartFault], in objects: KnownObjects) -> [Report] {
+    mutating func due(served: [String], writes: [any PendingWrite], faults: [PartFault], in objects: KnownObjects)
+        -> [Report]
+    {
         let now = ContinuousClock.now
         waits = waits.filter { $0.value > now }
         let addresses = self.addresses(in: objects)
         let statuses = addresses.isEmpty ? [] : served.compactMap { Self.status(of: objects.ingresses[$0], addresses) }
+        let time = Self.time
+        let others = writes.compactMap { $0.report(in: objects, at: time) }
         var ids: Set<String> = []
-        return (statuses + faults.compactMap { event(of: $0, in: objects) }).filter {
+        return (statuses + others + faults.compactMap { event(of: $0, in: objects) }).filter {
             waits[$0.id] == nil && ids.insert($0.id).inserted
         }
     }
@@ -51,17 +55,13 @@ struct IngressReporter {
         return nil
     }
 
+    /// Now, by RFC 3339.
+    private static var time: String { WallClock.now.timestamp + "Z" }
+
     // MARK: Status
 
     private func addresses(in objects: KnownObjects) -> [LoadBalancerStatus.Address] {
-        var texts = source.publishedAddresses
-        if let service = source.publishedService.flatMap({ objects.services[$0] }) {
-            texts = service.status?.addresses.compactMap { $0.ip ?? $0.hostname } ?? []
-            texts += service.spec.externalIPs ?? []
-            if texts.isEmpty, service.spec.type != "LoadBalancer", let own = service.spec.clusterIP, own != "None" {
-                texts = [own]
-            }
-        }
+        let texts = source.publishedService.flatMap { objects.services[$0]?.addresses } ?? source.publishedAddresses
         return Set(texts).sorted().map { IPAddress($0) == nil ? .init(hostname: $0) : .init(ip: $0) }
     }
 
@@ -91,21 +91,34 @@ struct IngressReporter {
         let count = 1
     }
 
+    /// The object that an origin names, with its group and kind.
+    private static func object(_ origin: String, in objects: KnownObjects) -> (
+        ObjectMetadata?, version: String, kind: String
+    ) {
+        let (key, version) = (String(origin.drop { $0 != " " }.dropFirst()), "\(GatewayAPI.group)/v1")
+        return switch origin.prefix(while: { $0 != " " }) {
+        case "ingress": (objects.ingresses[key]?.metadata, "networking.k8s.io/v1", "Ingress")
+        case "configmap": (objects.configMaps[key]?.metadata, "v1", "ConfigMap")
+        case "gateway": (objects.gateways[key]?.metadata, version, Gateway.name)
+        case "httproute": (objects.httpRoutes[key]?.metadata, version, HTTPRoute.name)
+        case "grpcroute": (objects.grpcRoutes[key]?.metadata, version, GRPCRoute.name)
+        default: (nil, "", "")
+        }
+    }
+
     private func event(of fault: PartFault, in objects: KnownObjects) -> Report? {
-        let key = String(fault.origin.drop { $0 != " " }.dropFirst())
-        let (isIngress, isMap) = (fault.origin.hasPrefix("ingress "), fault.origin.hasPrefix("configmap "))
-        let object = isIngress ? objects.ingresses[key]?.metadata : isMap ? objects.configMaps[key]?.metadata : nil
+        let (object, version, kind) = Self.object(fault.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
         let message = fault.textForAuthor
         // All members give it the same name, so that the server keeps it once.
-        let name = "apus.\(String(Mixing.hash("\(object.uid ?? key) \(message)"), radix: 16))"
+        let name = "apus.\(String(Mixing.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
         guard waits[name] == nil else { return nil }
-        let now = WallClock.now.timestamp + "Z"
+        let now = Self.time
         let event = Event(
             metadata: ["name": name],
             involvedObject: [
-                "apiVersion": isIngress ? "networking.k8s.io/v1" : "v1", "kind": isIngress ? "Ingress" : "ConfigMap",
-                "namespace": namespace, "name": object.name, "uid": object.uid ?? "",
+                "apiVersion": version, "kind": kind, "namespace": namespace, "name": object.name,
+                "uid": object.uid ?? "",
             ],
             reason: fault.isWarning ? "NotApplied" : "Refused",
             message: message,

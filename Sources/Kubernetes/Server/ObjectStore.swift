@@ -9,6 +9,8 @@ final class ObjectStore: Sendable {
         var isCopied = false
         /// Why the server tells of no changes.
         var trouble: String?
+        /// How the server has refused an optional kind, which it does not have or may not show.
+        var refusal: APIFailure?
     }
 
     private let state = Mutex<(objects: KnownObjects, kinds: [String: Kind])>((KnownObjects(), [:]))
@@ -25,7 +27,7 @@ final class ObjectStore: Sendable {
             var kind = state.kinds[Object.resource.name] ?? Kind()
             guard isFromServer || !kind.isKnown || kind.isCopied || kind.trouble != nil else { return }
             (kind.isKnown, kind.isCopied) = (true, !isFromServer)
-            if isFromServer { kind.trouble = nil }
+            if isFromServer { (kind.trouble, kind.refusal) = (nil, nil) }
             state.kinds[Object.resource.name] = kind
             state.objects.replace(all)
         }
@@ -34,6 +36,14 @@ final class ObjectStore: Sendable {
     func note(trouble: String?, of kind: String) {
         state.withLock { $0.kinds[kind, default: Kind()].trouble = trouble }
     }
+
+    /// Goes on without an optional kind; its known objects stay, since a server that starts may refuse it for a moment.
+    func note(refusal: APIFailure, of kind: String) {
+        state.withLock { $0.kinds[kind] = Kind(isKnown: true, refusal: refusal) }
+    }
+
+    /// By kind, how the server has refused it.
+    var refusals: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.refusal) } }
 
     func isCopied(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.isCopied == true } }
 

@@ -7,9 +7,11 @@ import Synchronization
 protocol KindWatch: Sendable {
     /// The kind's name in paths.
     var name: String { get }
+    /// Whether the node works without the kind, where the server does not have it or may not show it.
+    var isOptional: Bool { get }
 
-    /// Reads all objects anew, and returns the version of that list.
-    func list(from server: APIServer) async throws(APIFailure) -> String
+    /// Reads all objects anew, and returns the version of that list; nil where an optional kind is refused.
+    func list(from server: APIServer) async throws(APIFailure) -> String?
     /// Lists and watches until it is cancelled, whatever goes wrong.
     func follow(_ server: APIServer) async
     /// Some objects for a member, from the first key behind another one.
@@ -31,6 +33,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
     var namespace: String?
     /// Parameters that select among the objects.
     var selectors: [String: String] = [:]
+    var isOptional = false
 
     var name: String { Object.resource.name }
 
@@ -58,7 +61,19 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         init(from decoder: any Decoder) { object = try? Object(from: decoder) }
     }
 
-    func list(from server: APIServer) async throws(APIFailure) -> String {
+    func list(from server: APIServer) async throws(APIFailure) -> String? {
+        do throws(APIFailure) {
+            return try await readAll(from: server)
+        } catch {
+            guard isRefusal(error) else { throw error }
+            store.note(refusal: error, of: name)
+            return nil
+        }
+    }
+
+    private func isRefusal(_ failure: APIFailure) -> Bool { isOptional && [403, 404].contains(failure.status) }
+
+    private func readAll(from server: APIServer) async throws(APIFailure) -> String {
         var (objects, position) = ([Object](), Position())
         repeat {
             let rest = position.continue.map { "&continue=\(PercentText.encode($0))" } ?? ""
@@ -80,7 +95,10 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
             do throws(APIFailure) {
                 // Changes since its version would undo what a member has told meanwhile.
                 if version == nil || store.isCopied(name) { version = try await list(from: server) }
-                try await watch(server, from: &version)
+                if version != nil { try await watch(server, from: &version) }
+            } catch let failure where isRefusal(failure) {
+                version = nil
+                store.note(refusal: failure, of: name)
             } catch {
                 // The server has forgotten that version, or is behind it; both are usual, and a new list mends them.
                 if error.status == 410 || error.status == 504 { version = nil }
@@ -216,6 +234,15 @@ extension KubernetesSource {
             let selectors = ["fieldSelector": "metadata.name=\(names[1])"]
             watches.append(ObjectWatch<ConfigMap>(store: store, namespace: names[0], selectors: selectors))
         }
-        return watches + [ObjectWatch<Ingress>(store: store)]
+        watches.append(ObjectWatch<Ingress>(store: store))
+        guard gateways != nil else { return watches }
+        if namespaceSelector == nil { watches.append(ObjectWatch<Namespace>(store: store, isOptional: true)) }
+        return watches + [
+            ObjectWatch<GatewayObject<GatewayClass>>(store: store, isOptional: true),
+            ObjectWatch<GatewayObject<Gateway>>(store: store, isOptional: true),
+            ObjectWatch<GatewayObject<HTTPRoute>>(store: store, isOptional: true),
+            ObjectWatch<GatewayObject<GRPCRoute>>(store: store, isOptional: true),
+            ObjectWatch<ReferenceGrant>(store: store, isOptional: true),
+        ]
     }
 }

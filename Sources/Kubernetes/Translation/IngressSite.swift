@@ -220,14 +220,12 @@ final class IngressSite {
                 continue
             }
             guard facts.secured == served.key, let secrets = surroundings.secrets else { continue }
-            if let secret = tls.secretName.flatMap({ secrets[$0] }), let chain = secret["tls.crt"],
-                let key = secret["tls.key"], !chain.isEmpty
-            {
-                let name = "secret \(secret.metadata.key)"
-                if let index = part.certificates.firstIndex(where: { $0.name == name }) {
+            if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
+                if let index = part.certificates.firstIndex(where: { $0.name == certificate.name }) {
                     part.certificates[index].hosts.append(host)
                 } else {
-                    part.certificates.append(SuppliedCertificate(name: name, chain: chain, key: key, hosts: [host]))
+                    certificate.hosts = [host]
+                    part.certificates.append(certificate)
                 }
             } else if canOrder, isManaged != true, !host.hasPrefix("*") {
                 part.orderedHosts?.append(host)

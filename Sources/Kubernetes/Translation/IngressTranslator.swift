@@ -11,6 +11,8 @@ struct IngressTranslator: Sendable {
         var ports: Set<ServicePort> = []
         /// Keys of the Ingresses that are served.
         var served: [String] = []
+        /// The statuses of the objects of Gateway API, and the changes of the Gateways' Services.
+        var writes: [any PendingWrite] = []
     }
 
     /// An Ingress as it was translated; an object, so that the tables of two translations have it in common.
@@ -108,11 +110,13 @@ struct IngressTranslator: Sendable {
 }
 
 extension KubernetesSource {
+    func serves(namespace: String, in objects: KnownObjects) -> Bool {
+        namespaceSelector == nil || objects.namespaces[namespace] != nil
+    }
+
     /// Whether an Ingress is of the class and in a namespace that are served.
     fileprivate func serves(_ ingress: Ingress, in objects: KnownObjects) -> Bool {
-        guard namespaceSelector == nil || objects.namespaces[ingress.metadata.namespace ?? ""] != nil else {
-            return false
-        }
+        guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {
             return objects.classes[name].map { $0.spec.controller == controller } ?? (name == className)
         }

@@ -1,0 +1,38 @@
+import Base
+
+/// `kubernetes.gateways`: how the objects of Gateway API are served.
+package struct GatewaySettings: Sendable, Equatable {
+    /// `NAMESPACE/NAME` of the Service that leads to the nodes; each Gateway gets one like it, in that namespace.
+    package var service: String
+    /// Those of the Gateways' Services; default none.
+    package var annotations: [String: String] = [:]
+    /// `spec.controllerName` of the GatewayClasses that are served.
+    package var controller = "apus/gateway"
+    /// The node's ports, one of which each port of a Gateway gets.
+    package var ports = 20_000..<20_000 + portCount
+
+    private static let portCount = 1_000
+    private static let annotationLimit = 64
+
+    /// `taken`: Where the node listens already.
+    static func read(_ field: Field, beside taken: [Endpoint]) -> Self? {
+        guard let section = Section(field, keys: ["service", "annotations", "controller", "first_port"]) else {
+            return nil
+        }
+        let service = section.required("service", "the Service that leads to the nodes, such as apus/apus")
+        var settings = Self(service: service.flatMap(KubernetesSource.readObject) ?? "")
+        for entry in section.field("annotations")?.named("annotations", limit: annotationLimit) ?? [] {
+            settings.annotations[entry.name] = entry.field.text()
+        }
+        settings.controller = section.read("controller", default: settings.controller) { $0.text() }
+        if let first = section.field("first_port")?.integer(in: 1_024...65_536 - portCount) {
+            settings.ports = first..<first + portCount
+        }
+        for case .ip(_, let port) in taken where settings.ports.contains(port) {
+            let range = "\(settings.ports.lowerBound) to \(settings.ports.upperBound - 1)"
+            field.fail("needs the ports \(range), but the node listens on \(port); choose another first_port")
+            break
+        }
+        return settings
+    }
+}

@@ -1,0 +1,150 @@
+import ApusConfiguration
+import Base
+import FoundationEssentials
+
+/// Gives each Gateway a Service, whose address is the Gateway's and whose ports lead to ports of the nodes.
+///
+/// One member writes these Services, and all nodes read from them which port to open for which Gateway.
+struct GatewayServices {
+    /// The label of such a Service that names the Service which it is made like.
+    static let modelLabel = ObjectMetadata.ownLabelPrefix + "gateways-of"
+    /// The label that changes with all that was written, of which a node reads only a part.
+    private static let digestLabel = ObjectMetadata.ownLabelPrefix + "digest"
+    /// After it a request is sent again that has not had its effect.
+    private static let repetition = Duration.seconds(5)
+
+    private let settings: GatewaySettings
+    private let model: ServiceObject?
+    private let namespace: String
+    private let modelName: String
+    /// By name.
+    private var services: [String: ServiceObject] = [:]
+    /// By the name of a Service and its port, the port of the nodes.
+    private var targets: [String: [Int: Int]] = [:]
+    private var taken: Set<Int> = []
+    /// What has to be written so that the Services are as the Gateways need them.
+    private(set) var changes: [IngressReporter.Report] = []
+
+    init(_ settings: GatewaySettings, in objects: KnownObjects) {
+        (self.settings, model) = (settings, objects.services[settings.service])
+        namespace = String(settings.service.prefix { $0 != "/" })
+        modelName = String(settings.service.dropFirst(namespace.count + 1))
+        let own = objects.services.values.map(\.metadata).filter {
+            $0.labels?[Self.modelLabel] == modelName && $0.namespace == namespace
+        }
+        // Two writers may have given one port away twice: the older Service keeps it.
+        for metadata in own.sorted(by: { $0.age < $1.age }) {
+            services[metadata.name] = objects.services[metadata.key]
+            for port in services[metadata.name]?.spec.ports ?? [] {
+                guard let number = port.port, let target = port.targetPort, settings.ports.contains(target),
+                    taken.insert(target).inserted
+                else { continue }
+                targets[metadata.name, default: [:]][number] = target
+            }
+        }
+    }
+
+    /// The name of a Gateway's Service; it has a hash of the UID, which no author of another Gateway can choose.
+    func name(for gateway: ObjectMetadata) -> String {
+        let words = "\(modelName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
+        return "\(words)-\(String(Mixing.hash(gateway.uid ?? gateway.key), radix: 16))"
+    }
+
+    /// By the ports of a Gateway, those of the nodes that its Service leads them to now.
+    func ports(of gateway: ObjectMetadata) -> [Int: Int] { targets[name(for: gateway)] ?? [:] }
+
+    func addresses(of gateway: ObjectMetadata) -> [String] { services[name(for: gateway)]?.addresses ?? [] }
+
+    /// Has a Gateway's Service get these ports; returns why it cannot, or does not have them and an address yet.
+    mutating func need(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayFlaw? {
+        guard let model, model.spec.selector != nil else {
+            return GatewayFlaw("NoResources", "the Service \(settings.service) is missing or has no selector")
+        }
+        let (name, present) = (name(for: gateway), self.ports(of: gateway))
+        var wanted: [Int: Int] = [:]
+        for port in ports.sorted() { wanted[port] = present[port] ?? takePort(for: "\(name) \(port)") }
+        guard wanted.count == ports.count else {
+            return GatewayFlaw("NoResources", "all \(settings.ports.count) ports of the nodes are in use")
+        }
+        write(name, wanted, for: gateway, like: model)
+        guard ports.allSatisfy({ present[$0] != nil }) else {
+            return GatewayFlaw("Pending", "the Service \(namespace)/\(name) is not written yet")
+        }
+        guard addresses(of: gateway).isEmpty else { return nil }
+        return GatewayFlaw("AddressNotAssigned", "the Service \(namespace)/\(name) has no address yet")
+    }
+
+    /// Has the Services of all other Gateways deleted.
+    mutating func keep(only gateways: [ObjectMetadata]) {
+        for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
+            let path = "\(ServiceObject.path(in: namespace))/\(name)"
+            let options = ["preconditions": ["uid": services[name]?.metadata.uid]]
+            changes.append(.init(id: path, method: "DELETE", path: path, body: options, repetition: Self.repetition))
+        }
+    }
+
+    /// The search begins at a hash, so that a port which was just given up seldom gets another Gateway's clients.
+    private mutating func takePort(for text: String) -> Int? {
+        let all = settings.ports
+        let start = Int(Mixing.hash(text) % UInt64(all.count))
+        let free = (0..<all.count).lazy.map { all.lowerBound + (start + $0) % all.count }.first { [taken] in
+            !taken.contains($0)
+        }
+        if let free { taken.insert(free) }
+        return free
+    }
+
+    private struct Written: Encodable {
+        var metadata: Metadata
+        var spec: ServiceObject.Spec
+
+        struct Metadata: Encodable {
+            var name: String
+            var labels: [String: String]
+            var annotations: [String: String]
+            var ownerReferences: [[String: String?]]
+        }
+    }
+
+    private mutating func write(
+        _ name: String,
+        _ ports: [Int: Int],
+        for gateway: ObjectMetadata,
+        like model: ServiceObject
+    ) {
+        var spec = model.spec
+        (spec.clusterIP, spec.externalIPs, spec.ipFamilies) = (nil, nil, nil)
+        spec.ports = ports.sorted { $0.key < $1.key }.map {
+            NamedPort(name: "port-\($0.key)", port: $0.key, protocol: "TCP", targetPort: $0.value)
+        }
+        // The Service goes when Apus is removed from the cluster; an owner has to be in its namespace.
+        let owner = ["apiVersion": "v1", "kind": "Service", "name": modelName, "uid": model.metadata.uid]
+        var annotations = settings.annotations
+        annotations[ObjectMetadata.ownLabelPrefix + "gateway"] = gateway.key
+        var service = Written(
+            metadata: .init(
+                name: name,
+                labels: [Self.modelLabel: modelName],
+                annotations: annotations,
+                ownerReferences: [owner]
+            ),
+            spec: spec
+        )
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
+        let text = String(decoding: (try? encoder.encode(service)) ?? Data(), as: UTF8.self)
+        let digest = String(Mixing.hash(text), radix: 16)
+        service.metadata.labels[Self.digestLabel] = digest
+        let present = services[name]
+        guard present?.metadata.labels?[Self.digestLabel] != digest || present?.spec.ports != spec.ports else { return }
+        changes.append(
+            .init(
+                id: "\(name) \(digest)",
+                method: present == nil ? "POST" : "PATCH",
+                path: ServiceObject.path(in: namespace) + (present == nil ? "" : "/\(name)"),
+                body: service,
+                repetition: Self.repetition
+            )
+        )
+    }
+}

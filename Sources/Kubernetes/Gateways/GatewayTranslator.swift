@@ -1,0 +1,248 @@
+import ApusConfiguration
+
+/// Makes parts of the configuration of Gateways and their routes, and finds the statuses of all these.
+///
+/// It remembers what each route was made of, and translates only those again of which something has changed.
+struct GatewayTranslator: Sendable {
+    /// A route as it was translated; an object, so that the tables of two translations have it in common.
+    private final class Translated: Sendable {
+        let route: ServedRoute
+        let site: RouteSite.Outcome
+
+        init(_ route: ServedRoute, _ site: RouteSite.Outcome) { (self.route, self.site) = (route, site) }
+    }
+
+    /// What GatewayClasses tell of Apus, in the order of the alphabet.
+    private static let features = [
+        "GRPCRoute", "Gateway", "GatewayHTTPListenerIsolation", "GatewayPort8080", "HTTPRoute",
+        "HTTPRoute303RedirectStatusCode", "HTTPRoute307RedirectStatusCode", "HTTPRoute308RedirectStatusCode",
+        "HTTPRouteBackendProtocolH2C", "HTTPRouteBackendProtocolWebSocket", "HTTPRouteBackendTimeout",
+        "HTTPRouteDestinationPortMatching", "HTTPRouteHostRewrite", "HTTPRouteMethodMatching", "HTTPRouteParentRefPort",
+        "HTTPRoutePathRedirect", "HTTPRoutePathRewrite", "HTTPRoutePortRedirect", "HTTPRouteQueryParamMatching",
+        "HTTPRouteRequestMirror", "HTTPRouteRequestPercentageMirror", "HTTPRouteRequestTimeout",
+        "HTTPRouteResponseHeaderModification", "HTTPRouteSchemeRedirect", "ReferenceGrant",
+    ]
+
+    private let source: KubernetesSource
+    private let settings: GatewaySettings
+    private let checks: IngressController.Checks
+    /// By origin.
+    private var known: [String: Translated] = [:]
+    /// Whether each certificate that Gateways name can be used.
+    private var usable: [SuppliedCertificate: Bool] = [:]
+
+    /// Nil where no Gateways are served.
+    init?(_ source: KubernetesSource, checks: IngressController.Checks) {
+        guard let settings = source.gateways else { return nil }
+        (self.source, self.settings, self.checks) = (source, settings, checks)
+    }
+
+    /// Adds to what the Ingresses give; `listeners`: Those that get the routes of Ingresses.
+    mutating func translate(
+        _ objects: KnownObjects,
+        for listeners: [IngressSite.Listener],
+        into outcome: inout IngressTranslator.Outcome
+    ) {
+        let grants = GrantBook(objects)
+        let classes = objects.gatewayClasses.filter { $0.value.spec.controllerName == settings.controller }
+        for own in classes.values.sorted(by: { $0.metadata.name < $1.metadata.name }) {
+            let status = GatewayClassStatus(
+                conditions: [StatusCondition("Accepted", unless: own.spec.refusal)],
+                supportedFeatures: Self.features.map { .init(name: $0) }
+            )
+            outcome.writes.append(StatusWrite<GatewayClass>(status, of: own.metadata, by: settings.controller))
+        }
+        var services = GatewayServices(settings, in: objects)
+        let gateways = self.gateways(of: classes, in: objects, grants, models: listeners)
+        for gateway in gateways { gateway.takePorts(from: &services) }
+        // A Gateway keeps its address while something is wrong with it or its class is missing.
+        let kept = objects.gateways.values.filter { gateway in
+            classes[gateway.spec.gatewayClassName] != nil
+                || objects.gatewayClasses[gateway.spec.gatewayClassName] == nil
+        }
+        services.keep(only: kept.map(\.metadata))
+        let byKey = Dictionary(gateways.map { ($0.object.metadata.key, $0) }) { first, _ in first }
+        translateRoutes(in: objects, grants, for: byKey, into: &outcome)
+        for gateway in gateways {
+            outcome.state.parts.append(gateway.part)
+            outcome.state.faults += gateway.faults
+            outcome.writes.append(
+                StatusWrite<Gateway>(gateway.status, of: gateway.object.metadata, by: settings.controller)
+            )
+        }
+        outcome.writes += services.changes
+    }
+
+    // MARK: Gateways
+
+    /// The oldest first.
+    private mutating func gateways(
+        of classes: [String: GatewayObject<GatewayClass>],
+        in objects: KnownObjects,
+        _ grants: GrantBook,
+        models: [IngressSite.Listener]
+    ) -> [ServedGateway] {
+        let (remembered, checks) = (usable, checks)
+        var usable: [SuppliedCertificate: Bool] = [:]
+        func certificate(_ reference: ObjectReference, from home: String) throws(GatewayFlaw) -> SuppliedCertificate {
+            guard reference.isOf(kind: "Secret") else {
+                throw GatewayFlaw("InvalidCertificateRef", "the certificate \(reference.name) is no Secret")
+            }
+            let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: home)
+            if let certificate = objects.secrets[key]?.certificate {
+                usable[certificate] = usable[certificate] ?? remembered[certificate] ?? checks.isUsable(certificate)
+                if usable[certificate] == true { return certificate }
+            }
+            throw GatewayFlaw(
+                "InvalidCertificateRef",
+                "the Secret \(key) is missing, or has no usable tls.crt and tls.key"
+            )
+        }
+        var gateways: [ServedGateway] = []
+        for object in objects.gateways.values.sorted(by: { $0.metadata.age < $1.metadata.age }) {
+            guard let own = classes[object.spec.gatewayClassName],
+                source.serves(namespace: object.metadata.home, in: objects)
+            else { continue }
+            let listeners = object.spec.listeners.map { spec in
+                GatewayListener(spec, of: object.spec, models: models) { reference throws(GatewayFlaw) in
+                    try certificate(reference, from: object.metadata.home)
+                }
+            }
+            let refusal = own.spec.refusal ?? object.spec.refusal(by: settings)
+            gateways.append(ServedGateway(object, refusal: refusal, listeners: listeners))
+        }
+        self.usable = usable
+        return gateways
+    }
+
+    // MARK: Routes
+
+    private mutating func translateRoutes(
+        in objects: KnownObjects,
+        _ grants: GrantBook,
+        for gateways: [String: ServedGateway],
+        into outcome: inout IngressTranslator.Outcome
+    ) {
+        let remembered = known
+        known = Dictionary(minimumCapacity: remembered.count)
+        let all =
+            objects.httpRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
+            + objects.grpcRoutes.values.map { (route: ServedRoute($0), status: $0.status) }
+        let ages = all.map { ($0.route.metadata.creationTimestamp ?? "", $0.route.metadata.key, $0.route.kind) }
+        for index in all.indices.sorted(by: { ages[$0] < ages[$1] }) {
+            var route = all[index].route
+            guard source.serves(namespace: route.metadata.home, in: objects) else { continue }
+            let parents = Self.attach(&route, to: gateways, in: objects)
+            var status = RouteStatus(parents: [])
+            if !parents.isEmpty {
+                route.lookUp(in: objects, by: grants)
+                let translated =
+                    remembered[route.origin].flatMap { $0.route == route ? $0 : nil }
+                    ?? Translated(route, RouteSite(route, checkRegex: checks.regex).translate())
+                known[route.origin] = translated
+                status.parents = add(translated, with: parents, to: &outcome)
+            } else if all[index].status?.parents.contains(where: { $0.controllerName == settings.controller }) != true {
+                continue
+            }
+            outcome.writes.append(
+                route.isGRPC
+                    ? StatusWrite<GRPCRoute>(status, of: route.metadata, by: settings.controller)
+                    : StatusWrite<HTTPRoute>(status, of: route.metadata, by: settings.controller)
+            )
+        }
+    }
+
+    /// A Gateway that a route names.
+    private struct Parent {
+        var reference: ObjectReference
+        var gateway: ServedGateway
+        var attachments: [ServedGateway.Attachment] = []
+        var refusal: GatewayFlaw?
+    }
+
+    /// Gives a route its places; returns those of its parents that are served.
+    private static func attach(
+        _ route: inout ServedRoute,
+        to gateways: [String: ServedGateway],
+        in objects: KnownObjects
+    )
+        -> [Parent]
+    {
+        var parents: [Parent] = []
+        for reference in route.spec.parentRefs ?? [] where reference.isOf(kind: Gateway.name, group: GatewayAPI.group) {
+            guard let gateway = gateways[reference.key(from: route.metadata.home)] else { continue }
+            var parent = Parent(reference: reference, gateway: gateway)
+            do throws(GatewayFlaw) {
+                parent.attachments = try gateway.attachments(of: route, by: reference, in: objects)
+            } catch {
+                parent.refusal = error
+            }
+            for attachment in parent.attachments where !attachment.hosts.isEmpty {
+                if let port = attachment.port { route.places[port, default: []].formUnion(attachment.hosts) }
+            }
+            parents.append(parent)
+        }
+        return parents
+    }
+
+    /// Adds what a route gives, and returns its status for each parent.
+    private func add(_ translated: Translated, with parents: [Parent], to outcome: inout IngressTranslator.Outcome)
+        -> [RouteStatus.Parent]
+    {
+        let (route, site) = (translated.route, translated.site)
+        if !route.places.isEmpty { outcome.state.parts.append(site.part) }
+        outcome.ports.formUnion(site.ports)
+        let unresolved = route.unresolved
+        let flaws = parents.map { (path: "gateway \($0.reference.name)", flaw: $0.refusal) } + [("", unresolved)]
+        outcome.state.faults +=
+            site.faults
+            + flaws.compactMap { path, flaw in
+                flaw.map { PartFault(origin: route.origin, path: path, message: $0.message) }
+            }
+        let dropped = site.dropped.isEmpty ? nil : site.dropped.joined(separator: "; ")
+        let isLost = site.dropped.count == route.spec.rules?.count
+        return parents.map { parent in
+            let refusal = parent.refusal ?? (isLost ? dropped.map(GatewayFlaw.unsupported) : nil)
+            var conditions = [
+                StatusCondition("Accepted", unless: refusal), StatusCondition("ResolvedRefs", unless: unresolved),
+            ]
+            if refusal == nil {
+                parent.gateway.count(route, at: parent.attachments)
+                if let dropped {
+                    conditions.append(
+                        StatusCondition("PartiallyInvalid", holds: true, .unsupported("Dropped Rule \(dropped)"))
+                    )
+                }
+            }
+            return RouteStatus.Parent(
+                parentRef: parent.reference,
+                controllerName: settings.controller,
+                conditions: conditions
+            )
+        }
+    }
+}
+
+extension GatewayClass.Spec {
+    fileprivate var refusal: GatewayFlaw? {
+        parametersRef.map { _ in GatewayFlaw("InvalidParameters", "Apus has no parameters for a GatewayClass") }
+    }
+}
+
+extension Gateway.Spec {
+    /// Why a Gateway is not accepted; without its annotations, one that is meant for a private network would be public.
+    fileprivate func refusal(by settings: GatewaySettings) -> GatewayFlaw? {
+        guard infrastructure?.parametersRef == nil else {
+            return GatewayFlaw("InvalidParameters", "Apus has no parameters for a Gateway")
+        }
+        let foreign = (infrastructure?.annotations ?? [:]).filter { settings.annotations[$0.key] != $0.value }
+        if let name = foreign.keys.min() {
+            return GatewayFlaw(
+                "Invalid",
+                "the operator of Apus has not given the Services of Gateways the annotation \(name)"
+            )
+        }
+        guard addresses?.contains(where: { $0.value?.isEmpty == false }) == true else { return nil }
+        return GatewayFlaw("UnsupportedAddress", "a Gateway gets the address of its Service, and cannot choose one")
+    }
+}

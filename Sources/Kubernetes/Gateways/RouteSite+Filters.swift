@@ -1,0 +1,163 @@
+import ApusConfiguration
+
+/// What a rule does with its requests.
+extension RouteSite {
+    /// Milliseconds of the longest timeout, which also stands for none.
+    private static let timeoutMax = 86_400_000
+    /// A GRPCRoute cannot say any, calls have deadlines of their own, and their streams are often silent.
+    private static let callTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
+
+    /// A rule without its matches.
+    func actions(of written: RouteSpec.Rule) throws(GatewayFlaw) -> Rule {
+        let backends = (written.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
+        let common = backends.first?.filters ?? []
+        guard backends.allSatisfy({ $0.filters ?? [] == common }) else {
+            throw .unsupported("its backends have different filters; give all of them the same, or none")
+        }
+        let filters = (written.filters ?? []) + common
+        let known = [
+            "RequestHeaderModifier", "ResponseHeaderModifier", "RequestRedirect", "URLRewrite", "RequestMirror", "CORS",
+        ]
+        if let other = filters.first(where: { !known.contains($0.type) }) {
+            throw .unsupported("Apus has no filter of the type \(other.type)")
+        }
+        var rule = Rule()
+        rule.keys["response_headers"] = try Self.changes(filters.compactMap(\.responseHeaderModifier))
+        if let cors = filters.compactMap(\.cors).last { Self.allow(cors, in: &rule) }
+        if let redirect = filters.compactMap(\.requestRedirect).first {
+            try Self.expectText(redirect)
+            rule.redirect = redirect
+            return rule
+        }
+        lead(&rule, to: backends)
+        guard rule.keys["respond"] == nil else { return rule }
+        rule.keys["request_headers"] = try Self.changes(filters.compactMap(\.requestHeaderModifier))
+        for rewrite in filters.compactMap(\.urlRewrite) {
+            try Self.expectText(rewrite)
+            if let host = rewrite.hostname { rule.keys["rewrite.host"] = .text(host) }
+            guard let (key, path) = rewrite.path?.entry else { continue }
+            (rule.keys["rewrite.path"], rule.keys["rewrite.path_prefix"]) = (nil, nil)
+            rule.keys[["rewrite", key]] = path
+        }
+        for mirror in filters.compactMap(\.requestMirror) { add(mirror, to: &rule) }
+        rule.keys["timeouts"] = route.isGRPC ? Self.callTimeouts : try written.timeouts.flatMap(Self.timeouts)
+        if written.retry != nil { rule.lost.append("retry has no effect; the usual retries of a pool apply") }
+        if written.sessionPersistence != nil { rule.lost.append("sessionPersistence has no effect") }
+        return rule
+    }
+
+    /// Refuses a text that the node would take for a template: what an object says is data.
+    private static func expectText(_ text: String?) throws(GatewayFlaw) {
+        guard let text, Template(text).hasValues else { return }
+        throw .unsupported("a text has a name in ${}, which Apus cannot send as it is")
+    }
+
+    private static func expectText(_ destination: RouteSpec.Destination) throws(GatewayFlaw) {
+        try expectText(destination.hostname)
+        try expectText(destination.path?.entry?.value.text)
+    }
+
+    /// What filters do to header fields, one after the other.
+    private static func changes(_ filters: [RouteSpec.FieldChanges]) throws(GatewayFlaw) -> Setting? {
+        // By name, whether the values that a message has are dropped, and those that it gets.
+        var fields: [String: (isDropped: Bool, values: [Setting])] = [:]
+        for filter in filters {
+            for field in (filter.set ?? []) + (filter.add ?? []) { try expectText(field.value) }
+            for name in filter.remove ?? [] { fields[name.lowercased()] = (true, []) }
+            // Of several values for one name the first one counts.
+            for field in (filter.set ?? []).reversed() {
+                fields[field.name.lowercased()] = (true, [.text(field.value)])
+            }
+            for field in filter.add ?? [] {
+                fields[field.name.lowercased(), default: (false, [])].values.append(.text(field.value))
+            }
+        }
+        // In the node's own configuration it stands for all fields.
+        guard fields["*"] == nil else { throw .unsupported("* is no name of a field that Apus can change") }
+        var changes = Settings()
+        for (name, field) in fields.sorted(by: { $0.key < $1.key }) {
+            if field.values.isEmpty {
+                changes.append([.text(name)], to: ["remove"])
+            } else {
+                changes[[field.isDropped ? "set" : "add", name]] = .list(field.values)
+            }
+        }
+        return changes.isEmpty ? nil : .mapping(changes)
+    }
+
+    /// Without a port of its own, a redirect has that of its scheme, or without one that of the Gateway's listener.
+    static func redirect(to destination: RouteSpec.Destination, at port: ServedGateway.Port) -> Setting {
+        var redirect = Settings()
+        // With the listener's own scheme, the route would not match.
+        if let scheme = destination.scheme, scheme != (port.isSecure ? "https" : "http") {
+            redirect["scheme"] = .text(scheme)
+        }
+        redirect["host"] = destination.hostname.map(Setting.text)
+        redirect["port"] = "\(destination.port ?? destination.scheme.map { $0 == "https" ? 443 : 80 } ?? port.number)"
+        if let (key, path) = destination.path?.entry { redirect[key] = path }
+        redirect["status"] = "\(destination.statusCode ?? 302)"
+        return .mapping(redirect)
+    }
+
+    private func add(_ mirror: RouteSpec.Mirror, to rule: inout Rule) {
+        let part = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
+        let whole = max(1, Int(mirror.fraction?.denominator ?? 100))
+        guard part > 0 else { return }
+        guard rule.keys["mirror"] == nil else { return rule.lost.append("only its first mirror gets copies") }
+        guard let pool = addPool(for: mirror.backendRef, to: &rule) else { return }
+        rule.keys["mirror"] = ["pool": .text(pool), "percent": "\(max(1, (100 * part + whole / 2) / whole))"]
+    }
+
+    /// The shorter of both timeouts limits the wait for the beginning of the answer.
+    private static func timeouts(_ written: RouteSpec.Timeouts) throws(GatewayFlaw) -> Setting? {
+        var limits: [Int] = []
+        for text in [written.request, written.backendRequest].compactMap(\.self) {
+            guard text.wholeMatch(of: #/(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}/#) != nil else {
+                throw .unsupported("a timeout is no duration such as 10s")
+            }
+            let units: [Substring: Int] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
+            let sum = text.matches(of: #/([0-9]+)([a-z]+)/#).reduce(0) { $0 + (Int($1.1) ?? 0) * (units[$1.2] ?? 0) }
+            limits.append(sum == 0 ? timeoutMax : min(sum, timeoutMax))
+        }
+        guard let limit = limits.min() else { return nil }
+        let isLong = Duration.milliseconds(limit) > Pool.Timeouts.defaults.idle
+        return isLong ? ["response": "\(limit)ms", "idle": "\(limit)ms"] : ["response": "\(limit)ms"]
+    }
+
+    private static func allow(_ written: RouteSpec.CrossOrigin, in rule: inout Rule) {
+        guard let origins = written.allowOrigins, !origins.isEmpty else { return }
+        var cors = Settings()
+        // Apus allows all where a list is missing, and Gateway API only what browsers always allow.
+        func add(_ key: String, _ named: [String]?, otherwise usual: [String]) {
+            let names = named.flatMap { $0.isEmpty ? nil : $0 } ?? usual
+            if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
+        }
+        add("origins", origins, otherwise: [])
+        add("methods", written.allowMethods, otherwise: ["GET", "HEAD", "POST"])
+        add("headers", written.allowHeaders, otherwise: ["Accept"])
+        add("expose_headers", written.exposeHeaders, otherwise: [])
+        if written.exposeHeaders?.contains("*") == true {
+            rule.lost.append("exposeHeaders has no effect with *; name the fields")
+        }
+        if cors["origins"] == nil {
+            cors["origins"] = "*"
+            if written.allowCredentials == true {
+                rule.lost.append(
+                    "allowCredentials has no effect with the origin *: every page could act as its visitors"
+                )
+            }
+        } else if written.allowCredentials == true {
+            cors["credentials"] = "true"
+        }
+        cors["max_age"] = "\(min(written.maxAge ?? 5, 7 * 86_400))s"
+        rule.keys["cors"] = .mapping(cors)
+    }
+}
+
+extension RouteSpec.PathChange {
+    /// Its key in `rewrite` or `redirect`, and the value.
+    fileprivate var entry: (key: String, value: Setting)? {
+        guard let path = replaceFullPath ?? replacePrefixMatch else { return nil }
+        return (replaceFullPath == nil ? "path_prefix" : "path", .text(path.isEmpty ? "/" : path))
+    }
+}

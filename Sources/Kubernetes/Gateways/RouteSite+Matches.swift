@@ -1,0 +1,50 @@
+import ApusConfiguration
+
+/// Which requests a rule is for.
+extension RouteSite {
+    /// The keys of `match`, without the hosts.
+    func conditions(of written: RouteSpec.Match) throws(GatewayFlaw) -> Settings {
+        var match = Settings()
+        if case .call(let call) = written.method {
+            try addPath(of: call, to: &match)
+        } else {
+            let type = written.path?.type ?? "PathPrefix"
+            let keys = ["Exact": "path", "PathPrefix": "path_prefix", "RegularExpression": "path_regex"]
+            guard let key = keys[type] else { throw Self.unknown(type) }
+            match[key] = .text(written.path?.value ?? "/")
+        }
+        if case .http(let name) = written.method { match["methods"] = .text(name) }
+        for (key, comparisons) in [("headers", written.headers), ("query", written.queryParams)] {
+            for comparison in comparisons ?? [] {
+                let name = key == "headers" ? comparison.name?.lowercased() ?? "" : comparison.name ?? ""
+                // Of several conditions on one name the first one counts.
+                guard match[[key, name]] == nil else { continue }
+                let test = try Self.isExpression(comparison.type) ? "regex" : "exact"
+                match[[key, name, test]] = .text(comparison.value ?? "")
+            }
+        }
+        return match
+    }
+
+    /// A call of gRPC has the path `/SERVICE/METHOD`.
+    private func addPath(of call: RouteSpec.Call, to match: inout Settings) throws(GatewayFlaw) {
+        if try Self.isExpression(call.type) {
+            match["path_regex"] = "/(?:\(call.service ?? "[^/]+"))/(?:\(call.method ?? "[^/]+"))"
+        } else if let service = call.service {
+            match[call.method == nil ? "path_prefix" : "path"] = "/\(service)\(call.method.map { "/\($0)" } ?? "")"
+        } else {
+            let expression = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
+            match["path_regex"] = .text(expression)
+            // It comes behind the rules that name a service, and before those for all calls.
+            writtenPaths[expression] = "*"
+        }
+    }
+
+    private static func isExpression(_ type: String?) throws(GatewayFlaw) -> Bool {
+        guard let type, type != "Exact" else { return false }
+        guard type == "RegularExpression" else { throw unknown(type) }
+        return true
+    }
+
+    private static func unknown(_ type: String) -> GatewayFlaw { .unsupported("Apus has no match of the type \(type)") }
+}

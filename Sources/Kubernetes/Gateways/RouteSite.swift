@@ -1,0 +1,152 @@
+import ApusConfiguration
+
+/// Translates one HTTPRoute or GRPCRoute into routes and pools.
+///
+/// A rule that cannot be applied answers 500: its requests must not reach a backend by a wider rule.
+final class RouteSite {
+    struct Outcome: Sendable {
+        var part: ConfigurationPart
+        var faults: [PartFault]
+        /// What its pools need the backends of.
+        var ports: [ServicePort]
+        /// What is wrong with each rule that is not applied.
+        var dropped: [String]
+    }
+
+    /// A rule as keys of routes.
+    struct Rule {
+        var matches: [Settings] = []
+        /// All keys but `match` and `redirect`.
+        var keys = Settings()
+        var redirect: RouteSpec.Destination?
+        /// By the names of its pools.
+        var backends: [String: ServedRoute.Backend] = [:]
+        /// What it asks for and is served without.
+        var lost: [String] = []
+    }
+
+    /// Stands for the listeners of all Gateways while a rule is checked.
+    private static let trialPort = ServedGateway.Port(listener: "trial", model: "trial", isSecure: false, number: 80)
+
+    let route: ServedRoute
+    /// See ``ConfigurationPart/writtenPaths``.
+    var writtenPaths: [String: String] = [:]
+    private let checkRegex: (String) -> String?
+
+    /// `checkRegex`: Gives what is wrong with a PCRE2 expression.
+    init(_ route: ServedRoute, checkRegex: @escaping (String) -> String?) {
+        (self.route, self.checkRegex) = (route, checkRegex)
+    }
+
+    /// Where nobody can answer; gRPC's clients take 503 for UNAVAILABLE, which Gateway API asks for.
+    var failureStatus: Setting { route.isGRPC ? 503 : 500 }
+
+    func translate() -> Outcome {
+        var (rules, dropped, faults) = ([Rule](), [String](), [PartFault]())
+        for (index, written) in (route.spec.rules ?? []).enumerated() {
+            let (rule, problem) = checked(written)
+            let place = "spec.rules[\(index)]"
+            rules.append(rule)
+            faults += rule.lost.map { PartFault(origin: route.origin, path: place, message: $0, isWarning: true) }
+            guard let problem else { continue }
+            dropped.append("\(place): \(problem)")
+            faults.append(PartFault(origin: route.origin, path: place, message: problem))
+        }
+        let part = part(of: route.places.isEmpty ? [] : rules, at: route.places)
+        let ports = route.places.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
+        return Outcome(part: part, faults: faults, ports: ports, dropped: dropped)
+    }
+
+    /// Translates a rule and reads the result as the node will; one with a problem keeps only the matches that can be read.
+    private func checked(_ written: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
+        var (matches, problem) = ([Settings](), String?.none)
+        for match in written.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
+            do throws(GatewayFlaw) { matches.append(try conditions(of: match)) } catch { problem = error.message }
+        }
+        do throws(GatewayFlaw) {
+            var rule = try actions(of: written)
+            rule.matches = matches
+            problem = problem ?? self.problem(of: rule)
+            if problem == nil { return (rule, nil) }
+        } catch {
+            problem = error.message
+        }
+        let keys: Setting = ["respond": ["status": failureStatus]]
+        matches.removeAll { self.problem(of: Rule(matches: [$0], keys: keys.settings)) != nil }
+        return (Rule(matches: matches, keys: keys.settings), problem)
+    }
+
+    private func problem(of rule: Rule) -> String? {
+        part(of: [rule], at: [Self.trialPort: Set(route.hosts)])
+            .errors(onListeners: [Self.trialPort.listener], checkRegex: checkRegex).first?.textForAuthor
+    }
+
+    private func part(of rules: [Rule], at places: [ServedGateway.Port: Set<GatewayHost>]) -> ConfigurationPart {
+        var (settings, lists) = (Settings(), [String: String]())
+        for (name, backend) in rules.flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
+            let pool: Setting = ["algorithm": "least_connections", "protocol": backend.speaksHTTP2 ? "h2" : "http1"]
+            (settings[["pools", name]], lists[name]) = (pool, backend.port.name)
+        }
+        for (port, hosts) in places.sorted(by: { $0.key.listener < $1.key.listener }) {
+            let routes = rules.flatMap { self.routes(of: $0, at: port, for: hosts) }
+            if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
+        }
+        var part = ConfigurationPart(origin: route.origin, created: route.metadata.created, settings: settings)
+        // An Ingress or a route of the other kind may have the same name; no name of Kubernetes has an underscore.
+        let scope = "\(route.metadata.name).\(route.metadata.home)_\(route.isGRPC ? "grpc" : "http")"
+        part.ownScope = IngressSite.shortened(scope, to: 128)
+        (part.source, part.lists, part.writtenPaths) = (.kubernetes, lists, writtenPaths)
+        for port in places.keys { part.listenerModels[port.listener] = port.model }
+        return part
+    }
+
+    private func routes(of rule: Rule, at port: ServedGateway.Port, for hosts: Set<GatewayHost>) -> [Setting] {
+        var keys = rule.keys
+        keys["redirect"] = rule.redirect.map { Self.redirect(to: $0, at: port) }
+        let named = hosts.filter { !$0.isAll }.sorted().map { Setting.text($0.text) }
+        let conditions: [Setting?] = (named.isEmpty ? [] : [.list(named)]) + (named.count < hosts.count ? [nil] : [])
+        return conditions.flatMap { host in
+            rule.matches.map { match in
+                var match = match
+                match["host"] = host
+                return .mapping(IngressSite.route(match, .mapping(keys)))
+            }
+        }
+    }
+
+    // MARK: Backends
+
+    /// Adds the pool for a reference to a rule, and returns its name; nil where the reference leads nowhere.
+    func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
+        guard case .success(let backend)? = route.backends[reference] else { return nil }
+        let namespace = reference.namespace.flatMap { $0 == route.metadata.home ? nil : "\($0)." } ?? ""
+        let name = IngressSite.shortened("\(reference.name).\(namespace)\(backend.port.port.text)", to: 64)
+        rule.backends[name] = backend
+        return name
+    }
+
+    /// Leads a rule to backends with weights above 0; the share of those that cannot be used is answered with an error.
+    func lead(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
+        var weights: [String?: Int] = [:]
+        for backend in backends {
+            weights[addPool(for: backend.reference, to: &rule), default: 0] += backend.weight ?? 1
+        }
+        guard weights.count > 1 else {
+            let name = weights.keys.first.flatMap(\.self)
+            if let name { rule.keys["pool"] = .text(name) } else { rule.keys["respond.status"] = failureStatus }
+            return
+        }
+        // A backend that is named several times may have more than the largest weight.
+        let divisor = ((weights.values.max() ?? 1) - 1) / 1_000_000 + 1
+        rule.keys["pools"] = .list(
+            weights.sorted { $0.key ?? "" < $1.key ?? "" }.map { name, weight in
+                let share: Setting = "\(max(1, weight / divisor))"
+                return name.map { ["pool": .text($0), "weight": share] } ?? ["status": failureStatus, "weight": share]
+            }
+        )
+    }
+}
+
+extension GatewayFlaw {
+    static func unsupported(_ message: String) -> Self { Self("UnsupportedValue", message) }
+}

@@ -1,0 +1,184 @@
+import ApusConfiguration
+import Base
+
+/// A Gateway of a class that is served: its listeners, the routes that they take, and its status.
+final class ServedGateway {
+    /// A port of a Gateway, for which the nodes open a listener.
+    struct Port: Hashable, Sendable {
+        /// The name of that listener, and of its model.
+        var listener: String
+        var model: String
+        var isSecure: Bool
+        /// As clients know it.
+        var number: Int
+    }
+
+    /// A route on one listener.
+    struct Attachment {
+        fileprivate var listener: Int
+        /// Nil while the listener takes no requests.
+        var port: Port?
+        /// Those of the route's hosts whose requests come to this listener.
+        var hosts: [GatewayHost]
+    }
+
+    let object: GatewayObject<Gateway>
+    private var listeners: [GatewayListener]
+    /// Why it is not accepted, apart from its listeners.
+    private let refusal: GatewayFlaw?
+    /// Why it has no ports or no address.
+    private var wait: GatewayFlaw?
+    private var addresses: [String] = []
+    /// By its own ports, those of the nodes.
+    private var targets: [Int: Int] = [:]
+    /// By the index of a listener and by kind, the hosts that its routes name.
+    private var namedHosts: [Int: [String: Set<GatewayHost>]] = [:]
+
+    init(_ object: GatewayObject<Gateway>, refusal: GatewayFlaw?, listeners: [GatewayListener]) {
+        (self.object, self.refusal, self.listeners) = (object, refusal, listeners)
+    }
+
+    /// Asks for its Service; a listener that waits for its certificate has its port there already.
+    func takePorts(from services: inout GatewayServices) {
+        let ports = Set(listeners.filter(\.isAccepted).map(\.spec.port))
+        guard refusal == nil, !ports.isEmpty else { return }
+        wait = services.need(ports, for: object.metadata)
+        (targets, addresses) = (services.ports(of: object.metadata), services.addresses(of: object.metadata))
+    }
+
+    private func port(of listener: GatewayListener) -> Port? {
+        guard listener.canServe, let model = listener.model, let target = targets[listener.spec.port] else {
+            return nil
+        }
+        let name = "gateway.\(target)@\(object.metadata.name).\(object.metadata.home)"
+        return Port(
+            listener: IngressSite.shortened(name, to: 64),
+            model: model,
+            isSecure: listener.spec.isSecure,
+            number: listener.spec.port
+        )
+    }
+
+    // MARK: Routes
+
+    /// Finds the listeners that take a route for one of its parents; older routes have to be counted before.
+    func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KnownObjects) throws(GatewayFlaw)
+        -> [Attachment]
+    {
+        guard refusal == nil else { throw GatewayFlaw("NoMatchingParent", "the Gateway is not accepted") }
+        var found = Array(listeners.indices)
+        func keep(_ reason: String, _ message: String, _ holds: (Int) -> Bool) throws(GatewayFlaw) {
+            found = found.filter(holds)
+            if found.isEmpty { throw GatewayFlaw(reason, message) }
+        }
+        try keep("NoMatchingParent", "the Gateway has no listener of that name and port") { index in
+            let spec = listeners[index].spec
+            return parent.sectionName ?? spec.name == spec.name && parent.port ?? spec.port == spec.port
+        }
+        try keep("NotAllowedByListeners", "no listener takes a \(route.kind) of this namespace") {
+            listeners[$0].allows(route.kind, of: route.metadata.home, in: objects, home: object.metadata.home)
+        }
+        try keep("NoMatchingListenerHostname", "no listener has one of its hosts") { index in
+            route.hosts.contains { $0.common(with: listeners[index].host) != nil }
+        }
+        try keep("HostnameConflict", "an older route of another kind has one of its hosts") { index in
+            let others = (namedHosts[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
+            return !route.hosts.contains { own in !own.isAll && others.contains { own.common(with: $0) != nil } }
+        }
+        return found.map { Attachment(listener: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0)) }
+    }
+
+    /// A request belongs to the listener whose host is the most exact one for it, and to that one's routes alone.
+    private func hosts(of route: ServedRoute, on index: Int) -> [GatewayHost] {
+        let own = listeners[index]
+        let narrower = listeners.filter {
+            $0.spec.port == own.spec.port && $0.model != nil && !$0.host.covers(own.host)
+        }
+        return route.hosts.compactMap { $0.common(with: own.host) }.filter { host in
+            !narrower.contains { $0.host.covers(host) }
+        }
+    }
+
+    /// Notes that a route is accepted.
+    func count(_ route: ServedRoute, at attachments: [Attachment]) {
+        for index in attachments.map(\.listener) {
+            listeners[index].attached.insert(route.origin)
+            let named = route.hosts.filter { !$0.isAll }.compactMap { $0.common(with: listeners[index].host) }
+            namedHosts[index, default: [:]][route.kind, default: []].formUnion(named)
+        }
+    }
+
+    // MARK: Results
+
+    /// The listeners that the nodes open for it, which answer 404 where no route of a request's own listener matches.
+    var part: ConfigurationPart {
+        let open = Dictionary(grouping: listeners) { port(of: $0) }.compactMap { port, own in port.map { ($0, own) } }
+        var (settings, opened) = (Settings(), [OpenedListener]())
+        for (port, serving) in open.sorted(by: { $0.0.number < $1.0.number }) {
+            guard let target = targets[port.number] else { continue }
+            let certificates = Self.certificates(of: serving)
+            opened.append(
+                OpenedListener(name: port.listener, model: port.model, port: target, certificates: certificates)
+            )
+            let hosts = listeners.filter { $0.spec.port == port.number && $0.isAccepted && !$0.host.isAll }
+            guard !hosts.isEmpty else { continue }
+            let match: Setting = ["host": .list(hosts.map { .text($0.host.text) })]
+            settings[["listeners", port.listener, "routes"]] = [["match": match, "respond": ["status": 404]]]
+        }
+        var part = ConfigurationPart(origin: object.origin, created: object.metadata.created, settings: settings)
+        (part.source, part.openedListeners) = (.kubernetes, opened)
+        for listener in opened { part.listenerModels[listener.name] = listener.model }
+        return part
+    }
+
+    /// Each Secret once for the hosts of all listeners that name it, and once for a listener without a host.
+    private static func certificates(of listeners: [GatewayListener]) -> [SuppliedCertificate] {
+        var all: [SuppliedCertificate] = []
+        for listener in listeners {
+            for var certificate in listener.certificates {
+                if listener.host.isAll {
+                    certificate.name = "default \(certificate.name)"
+                    // The last one without hosts is shown for all other names.
+                    all.insert(certificate, at: 0)
+                } else if let index = all.firstIndex(where: { $0.name == certificate.name }) {
+                    all[index].hosts.append(listener.host.text)
+                } else {
+                    certificate.hosts = [listener.host.text]
+                    all.append(certificate)
+                }
+            }
+        }
+        return all
+    }
+
+    var faults: [PartFault] {
+        let own = [refusal, wait?.reason == "NoResources" ? wait : nil].map { (path: "", flaw: $0) }
+        return (own + listeners.map { (path: "listener \($0.spec.name)", flaw: $0.flaw) }).compactMap { path, flaw in
+            flaw.map { PartFault(origin: object.origin, path: path, message: $0.message) }
+        }
+    }
+
+    var status: GatewayStatus {
+        let refused = listeners.filter { !$0.isAccepted }.map(\.spec.name)
+        let partial = GatewayFlaw(
+            "ListenersNotValid",
+            "listeners that are not accepted: \(refused.joined(separator: ", "))"
+        )
+        let accepted =
+            refusal != nil || refused.isEmpty
+            ? StatusCondition("Accepted", unless: refusal)
+            : StatusCondition("Accepted", holds: refused.count < listeners.count, partial)
+        let invalid = refusal?.message ?? (listeners.contains(where: \.canServe) ? nil : "no listener can serve")
+        let unusable = invalid.map { GatewayFlaw("Invalid", $0) }
+        return GatewayStatus(
+            addresses: addresses.prefix(16).map {
+                .init(type: IPAddress($0) == nil ? "Hostname" : "IPAddress", value: $0)
+            },
+            conditions: [accepted, StatusCondition("Programmed", unless: unusable ?? wait)],
+            listeners: listeners.map { listener in
+                let pending = GatewayFlaw("Pending", wait?.message ?? "")
+                return listener.status(wait: port(of: listener) == nil ? unusable ?? pending : nil)
+            }
+        )
+    }
+}

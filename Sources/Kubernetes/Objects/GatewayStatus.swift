@@ -1,0 +1,116 @@
+/// The status of an object of Gateway API, parts of which other controllers may write.
+protocol GatewayAPIStatus: Codable, Equatable, Sendable {
+    /// What has to stand in the place of the present status so that it says this; nil where it does already.
+    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self?
+}
+
+struct StatusCondition: Codable, Equatable, Sendable {
+    var type: String
+    var status: String
+    var reason: String
+    var message: String
+    var observedGeneration: Int?
+    var lastTransitionTime: String?
+
+    /// One that holds unless there is a flaw.
+    init(_ type: String, unless flaw: GatewayFlaw?) {
+        self.init(type, holds: flaw == nil, flaw ?? GatewayFlaw(type, ""))
+    }
+
+    init(_ type: String, holds: Bool, _ why: GatewayFlaw) {
+        (self.type, status, reason, message) = (type, holds ? "True" : "False", why.reason, why.message)
+    }
+}
+
+/// Who says conditions, when, and of which generation of their object.
+struct StatusStamp {
+    var controller: String
+    var generation: Int?
+    /// RFC 3339.
+    var time: String
+
+    /// The conditions that Apus writes; it leaves all others as they are.
+    private static let ownTypes = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"]
+
+    /// Puts conditions in the place of the present ones; one whose status stays keeps its time.
+    func conditions(_ wanted: [StatusCondition], replacing present: [StatusCondition]?) -> [StatusCondition] {
+        let own = wanted.map { condition in
+            var condition = condition
+            let same = present?.first { $0.type == condition.type && $0.status == condition.status }
+            (condition.observedGeneration, condition.lastTransitionTime) = (
+                generation, same?.lastTransitionTime ?? time
+            )
+            return condition
+        }
+        guard let present else { return own }
+        let isSaid = present.filter { Self.ownTypes.contains($0.type) } == own
+        return isSaid ? present : own + present.filter { !Self.ownTypes.contains($0.type) }
+    }
+}
+
+struct GatewayClassStatus: GatewayAPIStatus {
+    var conditions: [StatusCondition]?
+    var supportedFeatures: [Feature]?
+
+    struct Feature: Codable, Equatable { var name: String }
+
+    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
+        var next = self
+        next.conditions = stamp.conditions(conditions ?? [], replacing: present?.conditions)
+        // Older releases of Gateway API drop the features.
+        let hasFeatures = present?.supportedFeatures ?? supportedFeatures == supportedFeatures
+        return next.conditions == present?.conditions && hasFeatures ? nil : next
+    }
+}
+
+struct GatewayStatus: GatewayAPIStatus {
+    var addresses: [Address]?
+    var conditions: [StatusCondition]?
+    var listeners: [Listener]?
+
+    struct Address: Codable, Equatable {
+        var type: String?
+        var value: String?
+    }
+
+    struct Listener: Codable, Equatable {
+        var name: String
+        var supportedKinds: [Gateway.RouteKind]?
+        var attachedRoutes: Int
+        var conditions: [StatusCondition]
+    }
+
+    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
+        var next = self
+        next.conditions = stamp.conditions(conditions ?? [], replacing: present?.conditions)
+        next.listeners = listeners?.map { listener in
+            var listener = listener
+            let known = present?.listeners?.first { $0.name == listener.name }
+            listener.conditions = stamp.conditions(listener.conditions, replacing: known?.conditions)
+            return listener
+        }
+        return next == present ? nil : next
+    }
+}
+
+struct RouteStatus: GatewayAPIStatus {
+    var parents: [Parent]
+
+    struct Parent: Codable, Equatable {
+        var parentRef: ObjectReference
+        var controllerName: String
+        var conditions: [StatusCondition]?
+    }
+
+    func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
+        let all = present?.parents ?? []
+        let known = all.filter { $0.controllerName == stamp.controller }
+        let own = parents.map { parent in
+            var parent = parent
+            let same = known.first { $0.parentRef == parent.parentRef }
+            parent.conditions = stamp.conditions(parent.conditions ?? [], replacing: same?.conditions)
+            return parent
+        }
+        return own == known ? nil : Self(parents: all.filter { $0.controllerName != stamp.controller } + own)
+    }
+}

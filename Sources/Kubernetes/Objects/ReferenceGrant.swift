@@ -1,0 +1,56 @@
+/// Lets objects of other namespaces use those of its own.
+struct ReferenceGrant: APIObject {
+    /// Releases of Gateway API before 1.5 have no `v1` of it, and later ones serve both.
+    static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
+    static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.grants }
+
+    var metadata: ObjectMetadata
+    var spec: Spec
+
+    struct Spec: Codable, Equatable {
+        var from: [User]
+        var to: [Target]
+    }
+
+    struct User: Codable, Equatable {
+        var group: String
+        var kind: String
+        var namespace: String
+    }
+
+    struct Target: Codable, Equatable {
+        var group: String
+        var kind: String
+        /// Nil for all of the kind.
+        var name: String?
+    }
+}
+
+/// Finds the Secrets and Services that objects of Gateway API name, as far as they may use them.
+struct GrantBook {
+    /// By namespace.
+    private let grants: [String?: [ReferenceGrant]]
+
+    init(_ objects: KnownObjects) { grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace) }
+
+    /// The key of the Secret or Service that a reference names, whether that exists or not.
+    ///
+    /// `user`, `home`: The kind and the namespace of the object that has the reference.
+    func key(of reference: ObjectReference, to kind: String, from user: String, in home: String) throws(GatewayFlaw)
+        -> String
+    {
+        let key = reference.key(from: home)
+        guard let namespace = reference.namespace, namespace != home else { return key }
+        let asking = ReferenceGrant.User(group: GatewayAPI.group, kind: user, namespace: home)
+        let isGranted = grants[namespace]?.contains { grant in
+            grant.spec.from.contains(asking)
+                && grant.spec.to.contains {
+                    $0.group.isEmpty && $0.kind == kind && $0.name ?? reference.name == reference.name
+                }
+        }
+        guard isGranted == true else {
+            throw GatewayFlaw("RefNotPermitted", "no ReferenceGrant lets a \(user) of \(home) use the \(kind) \(key)")
+        }
+        return key
+    }
+}

@@ -1,0 +1,154 @@
+enum HTTPRoute: GatewayKind {
+    typealias Spec = RouteSpec
+    typealias Status = RouteStatus
+
+    static let name = "HTTPRoute"
+    static let resource = (version: "v1", name: "httproutes")
+    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
+}
+
+enum GRPCRoute: GatewayKind {
+    typealias Spec = RouteSpec
+    typealias Status = RouteStatus
+
+    static let name = "GRPCRoute"
+    static let resource = (version: "v1", name: "grpcroutes")
+    static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
+}
+
+/// What an HTTPRoute or a GRPCRoute says; the two differ only in the method of a match.
+struct RouteSpec: Codable, Equatable, Sendable {
+    var parentRefs: [ObjectReference]?
+    var hostnames: [String]?
+    var rules: [Rule]?
+
+    struct Rule: Codable, Equatable {
+        var matches: [Match]?
+        var filters: [Filter]?
+        var backendRefs: [Backend]?
+        var timeouts: Timeouts?
+        var retry: UnreadField?
+        var sessionPersistence: UnreadField?
+    }
+
+    struct Timeouts: Codable, Equatable {
+        var request: String?
+        var backendRequest: String?
+    }
+
+    struct Backend: Codable, Equatable {
+        var group: String?
+        var kind: String?
+        var namespace: String?
+        var name: String
+        var port: Int?
+        var weight: Int?
+        var filters: [Filter]?
+
+        var reference: ObjectReference { .init(group: group, kind: kind, namespace: namespace, name: name, port: port) }
+    }
+
+    // MARK: Conditions
+
+    struct Match: Codable, Equatable {
+        var path: Comparison?
+        var headers: [Comparison]?
+        var queryParams: [Comparison]?
+        var method: Method?
+    }
+
+    struct Comparison: Codable, Equatable {
+        var type: String?
+        var name: String?
+        var value: String?
+    }
+
+    enum Method: Codable, Equatable {
+        case http(String)
+        case call(Call)
+
+        init(from decoder: any Decoder) throws {
+            self = try (try? String(from: decoder)).map(Self.http) ?? .call(Call(from: decoder))
+        }
+
+        func encode(to encoder: any Encoder) throws {
+            switch self {
+            case .http(let name): try name.encode(to: encoder)
+            case .call(let call): try call.encode(to: encoder)
+            }
+        }
+    }
+
+    struct Call: Codable, Equatable {
+        var type: String?
+        var service: String?
+        var method: String?
+    }
+
+    // MARK: Filters
+
+    struct Filter: Codable, Equatable {
+        var type: String
+        var requestHeaderModifier: FieldChanges?
+        var responseHeaderModifier: FieldChanges?
+        var requestRedirect: Destination?
+        var urlRewrite: Destination?
+        var requestMirror: Mirror?
+        var cors: CrossOrigin?
+    }
+
+    struct FieldChanges: Codable, Equatable {
+        var set: [Field]?
+        var add: [Field]?
+        var remove: [String]?
+    }
+
+    struct Field: Codable, Equatable {
+        var name: String
+        var value: String
+    }
+
+    /// Of a redirect or a rewrite, which has only a host and a path.
+    struct Destination: Codable, Equatable {
+        var scheme: String?
+        var hostname: String?
+        var port: Int?
+        var path: PathChange?
+        var statusCode: Int?
+    }
+
+    struct PathChange: Codable, Equatable {
+        var replaceFullPath: String?
+        var replacePrefixMatch: String?
+    }
+
+    struct Mirror: Codable, Equatable {
+        var backendRef: ObjectReference
+        var percent: Int32?
+        var fraction: Fraction?
+    }
+
+    struct Fraction: Codable, Equatable {
+        var numerator: Int32
+        var denominator: Int32?
+    }
+
+    struct CrossOrigin: Codable, Equatable {
+        var allowOrigins: [String]?
+        var allowMethods: [String]?
+        var allowHeaders: [String]?
+        var exposeHeaders: [String]?
+        var allowCredentials: Bool?
+        var maxAge: Int?
+    }
+}
+
+extension RouteSpec.Rule {
+    /// Its own filters, then those of its backends.
+    var allFilters: [RouteSpec.Filter] { (filters ?? []) + (backendRefs ?? []).flatMap { $0.filters ?? [] } }
+
+    /// The backends that it names, those of mirrors included.
+    var references: [ObjectReference] {
+        (backendRefs ?? []).map(\.reference) + allFilters.compactMap(\.requestMirror?.backendRef)
+    }
+}

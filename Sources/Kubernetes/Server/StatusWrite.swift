@@ -1,0 +1,40 @@
+/// Something that the API server has to be told, unless its objects say it already.
+protocol PendingWrite: Sendable {
+    /// Nil where nothing has to be sent; `time`: Now, by RFC 3339.
+    func report(in objects: KnownObjects, at time: String) -> IngressReporter.Report?
+}
+
+extension IngressReporter.Report: PendingWrite {
+    func report(in objects: KnownObjects, at time: String) -> Self? { self }
+}
+
+/// The status that a translation has found for one generation of an object of Gateway API.
+struct StatusWrite<Kind: GatewayKind>: PendingWrite {
+    private let status: Kind.Status
+    private let metadata: ObjectMetadata
+    private let controller: String
+
+    init(_ status: Kind.Status, of metadata: ObjectMetadata, by controller: String) {
+        (self.status, self.metadata, self.controller) = (status, metadata, controller)
+    }
+
+    private struct Patch: Encodable {
+        var metadata: [String: String]
+        var status: Kind.Status
+    }
+
+    func report(in objects: KnownObjects, at time: String) -> IngressReporter.Report? {
+        let stamp = StatusStamp(controller: controller, generation: metadata.generation, time: time)
+        guard let object = objects[keyPath: Kind.table][metadata.key], object.metadata == metadata,
+            let version = object.version, let next = status.replacing(object.status, with: stamp)
+        else { return nil }
+        return IngressReporter.Report(
+            id: "\(object.origin) \(version)",
+            method: "PATCH",
+            path: "\(GatewayObject<Kind>.path(in: metadata.namespace))/\(metadata.name)/status",
+            // With the version, the server refuses it where another controller has written its part since.
+            body: Patch(metadata: ["resourceVersion": version], status: next),
+            repetition: IngressReporter.statusInterval
+        )
+    }
+}

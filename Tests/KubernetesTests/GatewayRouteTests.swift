@@ -1,0 +1,240 @@
+import ApusConfiguration
+import FoundationEssentials
+import Testing
+
+@testable import Kubernetes
+
+@Suite("Routes of Gateways")
+struct GatewayRouteTests {
+    private var world: World
+
+    init() throws {
+        world = try World.withGateways()
+        try world.gateway()
+    }
+
+    /// The only route of a rule with these filters.
+    private mutating func filtered(_ filters: String, more: String = "") throws -> Route {
+        try world.route("shop/a", #"{"filters": [\#(filters)], \#(World.toWeb)\#(more)}"#)
+        return try #require(try world.settle().gatewayRoutes.first)
+    }
+
+    @Test("rules of all routes have one order: host, path, method, fields, parameters, age")
+    mutating func order() throws {
+        let field = #"[{"name": "a", "value": "1"}]"#
+        let matches = [
+            #""path": {"type": "Exact", "value": "/a"}"#, #""path": {"type": "RegularExpression", "value": "/.*"}"#,
+            #""path": {"value": "/a/b"}"#, #""path": {"value": "/a"}"#, #""method": "GET""#,
+            #""headers": [{"name": "a", "value": "1"}, {"name": "b", "value": "1"}]"#,
+            #""headers": \#(field), "queryParams": \#(field)"#,
+            #""headers": [{"name": "a", "value": "1"}, {"name": "A", "value": "2"}]"#, #""queryParams": \#(field)"#, "",
+        ]
+        for (index, match) in matches.enumerated().reversed() {
+            try world.route("shop/r\(index)", #"{"matches": [{\#(match)}], \#(World.toWeb)}"#)
+        }
+        try world.route("shop/a-younger")
+        try world.route("shop/wild", hosts: ["*.test"])
+        try world.route("shop/host", hosts: ["a.test"])
+        let outcome = try world.settle()
+        let names = ["host", "wild"] + matches.indices.map { "r\($0)" } + ["a-younger"]
+        #expect(outcome.targets(of: outcome.gatewayRoutes) == names.map { "web.80@\($0).shop_http" })
+        #expect(outcome.faults == [] && outcome.ports == ["shop/web:80"])
+    }
+
+    @Test("a route of a wider listener gets no request of a narrower one")
+    mutating func isolation() throws {
+        try world.gateway(
+            "shop/gate",
+            #"\#(World.http), {"name": "own", "port": 80, "protocol": "HTTP", "hostname": "*.a.test"}"#
+        )
+        try world.route("shop/wide", hosts: ["x.a.test", "*.test"], parent: #", "sectionName": "http""#)
+        try world.route(
+            "shop/own",
+            #"{"backendRefs": [{"name": "api", "port": 80}]}"#,
+            parent: #", "sectionName": "own""#
+        )
+        let outcome = try world.settle()
+        #expect(outcome.gatewayTargets == ["api.80", "404", "web.80"])
+        #expect(
+            outcome.gatewayRoutes.map(\.match.hosts) == ["a.test", "a.test", "test"].map { [.wildcard(suffix: $0)] }
+        )
+    }
+
+    @Test(
+        "a listener takes the routes of the namespaces and kinds that it names",
+        arguments: [
+            ("", false), (#""namespaces": {"from": "All"}"#, true),
+            (#""namespaces": {"from": "All"}, "kinds": [{"kind": "GRPCRoute"}]"#, false),
+            (#""namespaces": {"from": "Selector"}"#, false),
+        ]
+            + [
+                (#""matchLabels": {"team": "b"}"#, true), (#""matchLabels": {"team": "c"}"#, false),
+                (#""matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["b"]}]"#, false),
+                (#""matchExpressions": [{"key": "team", "operator": "Exists"}]"#, true),
+            ].map { (#""namespaces": {"from": "Selector", "selector": {\#($0)}}"#, $1) }
+    )
+    mutating func namespaces(allowed: String, isTaken: Bool) throws {
+        try world.gateway("shop/gate", #"\#(World.http.dropLast()), "allowedRoutes": {\#(allowed)}}"#)
+        try world.add(Namespace.self, "blog", #""spec": {}"#, metadata: #", "labels": {"team": "b"}"#)
+        try world.route("blog/a", "{}")
+        #expect(try world.settle().gatewayRoutes.count == (isTaken ? 1 : 0))
+        #expect(world.routeFlaws("blog/a") == [isTaken ? "" : "Accepted=False:NotAllowedByListeners"])
+        #expect(world.objects.gateways["shop/gate"]?.status?.listeners?.first?.attachedRoutes == (isTaken ? 1 : 0))
+    }
+
+    @Test("a route is told why no listener takes it")
+    mutating func notTaken() throws {
+        try world.gateway("shop/gate", #"\#(World.http.dropLast()), "hostname": "*.a.test"}"#)
+        try world.route("shop/port", parent: #", "port": 81"#)
+        try world.route("shop/host", hosts: ["a.test"])
+        try world.route("shop/mesh", parent: #", "kind": "Service", "group": """#)
+        try world.route("shop/first", hosts: ["x.a.test"])
+        try world.object(GRPCRoute.self, "shop/calls", World.routeSpec("{}", hosts: ["*.test"]))
+        #expect(try world.settle().gatewayTargets == ["web.80", "404"])
+        let reasons = ["port": "NoMatchingParent", "host": "NoMatchingListenerHostname", "calls": "HostnameConflict"]
+        for (name, reason) in reasons { #expect(world.routeFlaws("shop/\(name)") == ["Accepted=False:\(reason)"]) }
+        #expect(world.routeFlaws("shop/mesh") == [])
+    }
+
+    @Test(
+        "a Service of another namespace needs a grant for this kind, this namespace and its name",
+        arguments: [
+            ("HTTPRoute", "shop", #""kind": "Service""#, true),
+            ("HTTPRoute", "shop", #""kind": "Service", "name": "web""#, true),
+            ("HTTPRoute", "shop", #""kind": "Service", "name": "api""#, false),
+            ("HTTPRoute", "shop", #""kind": "Secret""#, false),
+            ("GRPCRoute", "shop", #""kind": "Service""#, false), ("HTTPRoute", "other", #""kind": "Service""#, false),
+        ]
+    )
+    mutating func grants(kind: String, namespace: String, target: String, isGranted: Bool) throws {
+        try world.add(ServiceObject.self, "blog/web", #""spec": {"ports": [{"port": 80}]}"#)
+        let user = #"{"group": "\#(GatewayAPI.group)", "kind": "\#(kind)", "namespace": "\#(namespace)"}"#
+        try world.add(
+            ReferenceGrant.self,
+            "blog/g",
+            #""spec": {"from": [\#(user)], "to": [{"group": "", \#(target)}]}"#
+        )
+        let far = #"{"name": "web", "namespace": "blog", "port": 80}"#
+        let route = try filtered(#"{"type": "RequestMirror", "requestMirror": {"backendRef": \#(far)}}"#)
+        #expect((route.mirror != nil) == isGranted)
+        try world.route("shop/a", #"{"backendRefs": [\#(far)]}"#)
+        let outcome = try world.settle()
+        #expect(outcome.gatewayTargets == [isGranted ? "web.blog.80" : "500"] && outcome.ports.isEmpty != isGranted)
+        #expect(world.routeFlaws("shop/a") == [isGranted ? "" : "ResolvedRefs=False:RefNotPermitted"])
+    }
+
+    @Test(
+        "a backend that cannot be used has its share answered 500",
+        arguments: [
+            (#""ports": [{"port": 81}]"#, "BackendNotFound"),
+            (#""type": "ExternalName", "externalName": "a.test""#, "InvalidKind"),
+            (#""ports": [{"port": 80, "appProtocol": "https"}]"#, "UnsupportedProtocol"),
+        ]
+    )
+    mutating func weights(spec: String, reason: String) throws {
+        try world.add(ServiceObject.self, "shop/odd", #""spec": {\#(spec)}"#)
+        let weights = [("web", 1_000_000), ("web", 1_000_000), ("api", 0), ("odd", 500_000)]
+        let backends = weights.map { #"{"name": "\#($0)", "port": 80, "weight": \#($1)}"# }.joined(separator: ",")
+        try world.route("shop/a", #"{"backendRefs": [\#(backends)]}"#)
+        guard case .split(let shares, _)? = try world.settle().gatewayRoutes.first?.target else {
+            Issue.record("the route has no shares")
+            return
+        }
+        #expect(shares.map(\.status) == [500, nil] && shares.map(\.weight) == [250_000, 1_000_000])
+        #expect(world.routeFlaws("shop/a") == ["ResolvedRefs=False:\(reason)"])
+    }
+
+    @Test(
+        "a rule that cannot be applied answers 500, and the others serve",
+        arguments: [
+            #""filters": [{"type": "ExternalAuth"}]"#, #""timeouts": {"request": "soon"}"#,
+            #""filters": [{"type": "URLRewrite", "urlRewrite": {"path": {"replaceFullPath": "/${header:x}"}}}]"#,
+            #""filters": [{"type": "RequestRedirect", "requestRedirect": {"hostname": "${header:x}"}}]"#,
+        ]
+            + [#""set": [{"name": "a", "value": "${map:keys}"}]"#, #""remove": ["*"]"#, #""remove": ["Connection"]"#]
+            .map {
+                #""filters": [{"type": "RequestHeaderModifier", "requestHeaderModifier": {\#($0)}}]"#
+            }
+    )
+    mutating func droppedRule(keys: String) throws {
+        let unreadable = #"{"path": {"type": "RegularExpression", "value": "("}}"#
+        let wrong = #"{"matches": [{"path": {"value": "/admin"}}], \#(keys), \#(World.toWeb)}"#
+        try world.route("shop/a", #"\#(wrong), {"matches": [\#(unreadable)], \#(World.toWeb)}, {\#(World.toWeb)}"#)
+        try world.route("shop/b", wrong)
+        let outcome = try world.settle()
+        #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.faults.count == 3)
+        #expect(world.routeFlaws("shop/a") == ["PartiallyInvalid=True:UnsupportedValue"])
+        #expect(world.routeFlaws("shop/b") == ["Accepted=False:UnsupportedValue"])
+    }
+
+    @Test("the filters of a rule come before those that all its backends have")
+    mutating func backendFilters() throws {
+        func filter(_ changes: String) -> String {
+            #""filters": [{"type": "RequestHeaderModifier", "requestHeaderModifier": {\#(changes)}}]"#
+        }
+        let first = filter(#""set": [{"name": "A", "value": "1"}, {"name": "b", "value": "1"}]"#)
+        let web = #"{"name": "web", "port": 80, \#(filter(#""add": [{"name": "a", "value": "2"}], "remove": ["B"]"#))}"#
+        try world.route(
+            "shop/a",
+            #"{\#(first), "backendRefs": [\#(web)]}, {"backendRefs": [\#(web), {"name": "api", "port": 80}]}"#
+        )
+        let outcome = try world.settle()
+        let changes = try #require(outcome.gatewayRoutes.first).requestHeaders
+        #expect(
+            changes.set.map { $0.name + $0.value } == ["a1", "a2"] && changes.add.isEmpty && changes.remove == ["b"]
+        )
+        #expect(outcome.gatewayTargets == ["web.80", "500"])
+    }
+
+    @Test(
+        "a redirect has the port of its scheme, or without one the listener's",
+        arguments: [("", nil, 80), (#""scheme": "https""#, "https", 443), (#""scheme": "http", "port": 81"#, nil, 81)]
+    )
+    mutating func redirects(keys: String, scheme: String?, port: Int) throws {
+        guard
+            case .redirect(let redirect) = try filtered(#"{"type": "RequestRedirect", "requestRedirect": {\#(keys)}}"#)
+                .target
+        else {
+            Issue.record("the route does not redirect")
+            return
+        }
+        #expect(redirect.scheme == scheme && redirect.port == port && redirect.status == 302)
+    }
+
+    @Test("timeouts, a mirror and CORS become the route's; what has no effect is told")
+    mutating func others() throws {
+        let copy = #"{"backendRef": {"name": "api", "port": 80}, "fraction": {"numerator": 2, "denominator": 3}}"#
+        let mirror = #"{"type": "RequestMirror", "requestMirror": \#(copy)}"#
+        let route = try filtered(
+            #"\#(mirror), \#(mirror), {"type": "CORS", "cors": {"allowOrigins": ["*"], "allowCredentials": true}}"#,
+            more: #", "timeouts": {"request": "0s", "backendRequest": "1m30s"}, "retry": {}"#
+        )
+        #expect(
+            route.timeouts.response == .seconds(90) && route.timeouts.idle == .seconds(90)
+                && route.mirror?.percent == 67
+        )
+        #expect(route.crossOrigin?.methods == ["GET", "HEAD", "POST"] && route.crossOrigin?.allowsCredentials == false)
+        #expect(world.join().faults.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
+    }
+
+    @Test("calls of gRPC match by service before method and go by HTTP/2, also as a member passes the route on")
+    mutating func calls() throws {
+        let methods = ["", #""method": "Get""#, #""service": "a.B""#, #""service": "a.B", "method": "Get""#]
+        let rules = methods.map { #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(World.toWeb)}"# }
+        try world.object(GRPCRoute.self, "shop/a", World.routeSpec(rules.joined(separator: ",")))
+        try world.route("shop/a", #"{"matches": [{"method": "GET"}], \#(World.toWeb)}"#)
+        let outcome = try world.settle()
+        let paths: [Route.Path] = [
+            .exact("/a.B/Get"), .prefix("/a.B"), .regex("/[^/]+/Get"), .prefix("/"), .prefix("/"),
+        ]
+        #expect(outcome.gatewayRoutes.map(\.match.path) == paths)
+        #expect(
+            outcome.whole.pools.map { "\($0.name) \($0.isHTTP2)" } == [
+                "web.80@a.shop_grpc true", "web.80@a.shop_http false",
+            ]
+        )
+        #expect(outcome.gatewayRoutes.map(\.timeouts.idle).count { $0 == .seconds(3_600) } == 4)
+        let specs = [world.objects.grpcRoutes["shop/a"]?.spec, world.objects.httpRoutes["shop/a"]?.spec]
+        #expect(try JSONDecoder().decode([RouteSpec?].self, from: JSONEncoder().encode(specs)) == specs)
+    }
+}

@@ -1,0 +1,195 @@
+import ApusConfiguration
+import Base
+import Testing
+
+@testable import Kubernetes
+
+@Suite("Gateways")
+struct GatewayTests {
+    private static func https(_ name: String, _ secret: String, more: String = "") -> String {
+        #"{"name": "\#(name)", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{\#(secret)}]}\#(more)}"#
+    }
+
+    private static func services(of world: World) -> [ServiceObject] {
+        world.objects.services.values.filter { $0.metadata.labels != nil }.sorted {
+            $0.metadata.name < $1.metadata.name
+        }
+    }
+
+    @Test("each gets a Service like the nodes' own, and a listener where that leads")
+    func ownPorts() throws {
+        var world = try World.withGateways()
+        try world.gateway()
+        try world.gateway("shop/other")
+        try world.route("shop/a")
+        #expect(world.join().opened.isEmpty)
+        _ = try world.write()
+        #expect(world.gatewayFlaws == ["Programmed=False:Pending", "Programmed=False:Pending"])
+        _ = try world.write()
+        #expect(world.gatewayFlaws == ["Programmed=False:AddressNotAssigned", ""])
+        let outcome = try world.settle()
+        #expect(world.gatewayFlaws == ["", ""] && outcome.faults == [] && outcome.routes.isEmpty)
+        #expect(
+            world.objects.gateways["shop/gate"]?.status?.addresses == [.init(type: "IPAddress", value: "192.0.2.1")]
+        )
+        let specs = Self.services(of: world).map(\.spec)
+        #expect(specs.allSatisfy { $0.selector == ["app": "apus"] && $0.type == "LoadBalancer" && $0.clusterIP == nil })
+        let routes = specs.map { spec in
+            outcome.opened.first { $0.address == .ip("0.0.0.0", port: spec.ports?.first?.targetPort ?? 0) }?.routes
+                .count
+        }
+        #expect(routes == [1, 0])
+    }
+
+    @Test("of two Services with one port of the nodes the older keeps it, and the other gets a new one")
+    func portGivenTwice() throws {
+        var world = try World.withGateways()
+        for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
+        try world.settle()
+        let services = Self.services(of: world)
+        world.objects.services[services[1].metadata.key]?.spec.ports = services[0].spec.ports
+        world.objects.services[services[0].metadata.key]?.metadata.creationTimestamp = "2001"
+        world.objects.services[services[1].metadata.key]?.metadata.creationTimestamp = "2000"
+        #expect(world.join().opened.map { $0.name.drop { $0 != "@" } } == ["@other.shop"])
+        #expect(try world.settle().opened.count == 2)
+        #expect(Self.services(of: world)[1].spec.ports == services[0].spec.ports)
+    }
+
+    @Test("a Gateway for which no port is left says so, and takes none from the others")
+    func noPortLeft() throws {
+        var world = try World.withGateways()
+        let listeners = (1...50).map { #"{"name": "p\#($0)", "port": \#($0), "protocol": "HTTP"}"# }.joined(
+            separator: ","
+        )
+        for number in 1...20 { try world.gateway("shop/g\(number)", listeners) }
+        try world.gateway()
+        #expect(try world.settle().opened.count == 1_000)
+        #expect(world.gatewayFlaws == ["Programmed=False:NoResources", "Programmed=False:Pending"])
+    }
+
+    @Test("the Service stays while the class is missing, and goes with the Gateway or when another controller has that")
+    func serviceLife() throws {
+        var world = try World.withGateways()
+        for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
+        try world.settle()
+        world.objects.gatewayClasses = [:]
+        #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 2)
+        world.objects.gateways["shop/other"] = nil
+        #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 1)
+        try world.object(GatewayClass.self, "apus", #""controllerName": "other.test/gateway""#)
+        try world.settle()
+        #expect(Self.services(of: world).isEmpty && world.objects.services["apus/apus"] != nil)
+        #expect(world.objects.gatewayClasses["apus"]?.status == nil)
+    }
+
+    @Test(
+        "what Apus cannot do for a Gateway keeps it closed",
+        arguments: [
+            (#""addresses": [{"value": "192.0.2.7"}]"#, "UnsupportedAddress"),
+            (#""infrastructure": {"parametersRef": {"name": "a"}}"#, "InvalidParameters"),
+            (#""infrastructure": {"annotations": {"private": "no"}}"#, "Invalid"),
+            (#""addresses": [{"type": "IPAddress"}], "infrastructure": {"annotations": {"private": "yes"}}"#, nil),
+        ]
+    )
+    func refusals(fields: String, reason: String?) throws {
+        var world = try World.withGateways()
+        try world.gateway(more: ", \(fields)")
+        #expect(try world.settle().opened.count == (reason == nil ? 1 : 0))
+        #expect(world.gatewayFlaws[0] == reason.map { "Accepted=False:\($0) Programmed=False:Invalid" } ?? "")
+    }
+
+    @Test("a wrong listener leaves out only itself")
+    func listeners() throws {
+        var world = try World.withGateways()
+        try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
+        try world.secret("shop/bad", ["tls.crt": "c", "tls.key": "c"])
+        try world.secret("blog/good", ["tls.crt": "c", "tls.key": "k"])
+        let unusable = "Programmed=False:Invalid"
+        let conflict = "Accepted=False:ProtocolConflict \(unusable) Conflicted=True:ProtocolConflict"
+        let all = [
+            (World.http, ""),
+            (#"{"name": "udp", "port": 80, "protocol": "UDP"}"#, "Accepted=False:UnsupportedProtocol \(unusable)"),
+            (#"{"name": "plain", "port": 81, "protocol": "HTTP"}"#, conflict),
+            (Self.https("mixed", #""name": "good""#).replacing("443", with: "81"), conflict),
+            (Self.https("bad", #""name": "bad""#), "\(unusable) ResolvedRefs=False:InvalidCertificateRef"),
+            (
+                Self.https("far", #""name": "good", "namespace": "blog""#, more: #", "hostname": "a.test""#),
+                "\(unusable) ResolvedRefs=False:RefNotPermitted"
+            ),
+        ]
+        try world.gateway("shop/gate", all.map(\.0).joined(separator: ","))
+        #expect(try world.settle().opened.map { $0.tls == nil } == [true])
+        #expect(world.gatewayFlaws == ["Accepted=True:ListenersNotValid"] + all.map(\.1))
+    }
+
+    @Test("a Gateway that asks clients for certificates does not let them in without")
+    func clientCertificates() throws {
+        var world = try World.withGateways()
+        try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
+        try world.gateway(
+            "shop/gate",
+            Self.https("a", #""name": "good""#),
+            more: #", "tls": {"frontend": {"default": {}}}"#
+        )
+        #expect(try world.settle().opened.isEmpty)
+        #expect(world.gatewayFlaws[0] == "Accepted=False:ListenersNotValid Programmed=False:Invalid")
+    }
+
+    @Test("its listener shows its own certificates alone, and believes the proxies that the ConfigMap names")
+    func model() throws {
+        var world = try World.withGateways(", default_certificate: shop/all")
+        for name in ["one", "two", "all"] { try world.secret("shop/\(name)", ["tls.crt": name, "tls.key": "k"]) }
+        try world.add(ConfigMap.self, "apus/nginx", #""data": {"use-proxy-protocol": "true"}"#)
+        let named = ["a", "b"].map { Self.https($0, #""name": "one""#, more: #", "hostname": "\#($0).test""#) }
+        try world.gateway("shop/gate", (named + [Self.https("c", #""name": "two""#)]).joined(separator: ","))
+        let outcome = try world.settle()
+        let listener = try #require(outcome.opened.first)
+        #expect(
+            listener.tls?.supplied.map { "\($0.name) \($0.hosts)" } == [
+                "default secret shop/two []", #"secret shop/one ["a.test", "b.test"]"#,
+            ]
+        )
+        #expect(listener.acceptProxy.count == 2 && outcome.whole.listeners[1].tls?.supplied.count == 1)
+    }
+
+    @Test("a status has the generation that was translated, keeps its times, and leaves what others have written")
+    func statuses() throws {
+        var world = try World.withGateways()
+        try world.gateway()
+        try world.route("shop/a")
+        try world.settle()
+        let foreign = RouteStatus.Parent(parentRef: .init(name: "theirs"), controllerName: "other.test/gateway")
+        world.objects.httpRoutes["shop/a"]?.status?.parents.append(foreign)
+        #expect(try world.write() == [])
+        let old = world.join().writes
+        try world.object(HTTPRoute.self, "shop/a", World.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#), generation: 2)
+        #expect(old.compactMap { $0.report(in: world.objects, at: "later") }.isEmpty)
+        #expect(try world.write(at: "later") == ["PATCH a/status"])
+        let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.last?.conditions
+        #expect(
+            conditions?.map(\.observedGeneration) == [2, 2]
+                && conditions?.map(\.lastTransitionTime) == ["now", "later"]
+        )
+        try world.object(HTTPRoute.self, "shop/a", "", generation: 3)
+        try world.settle()
+        #expect(world.objects.httpRoutes["shop/a"]?.status?.parents == [foreign])
+    }
+
+    @Test("a kind that the server refuses counts as known, and its objects stay", arguments: [403, 404])
+    func refusedKind(status: Int) async throws {
+        var world = try World.withGateways()
+        try world.gateway()
+        var source = try world.source
+        source.tokenFile = "/dev/null"
+        let server = APIServer(source, variable: { _ in nil }) { _ throws(APIFailure) in (status, []) }
+        let store = ObjectStore()
+        store.change { [gateways = world.objects.gateways] in $0.gateways = gateways }
+        let watches = source.watches(into: store)
+        for watch in watches { _ = try? await watch.list(from: server) }
+        let known = watches.map(\.name).filter { store.knows([$0]) }
+        #expect(known == ["namespaces", "gatewayclasses", "gateways", "httproutes", "grpcroutes", "referencegrants"])
+        #expect(
+            store.objects.gateways.count == 1 && store.trouble == nil && store.refusals["gateways"]?.status == status
+        )
+    }
+}
