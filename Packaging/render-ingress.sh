@@ -4,7 +4,8 @@
 set -euo pipefail
 
 cat <<'YAML'
-# Apus as the controller for Ingresses of the class nginx; see docs/kubernetes.md. Packaging/render-ingress.sh writes this file.
+# Apus as the controller for Ingresses of the class nginx and for Gateways; see docs/kubernetes.md and docs/gateway-api.md.
+# Packaging/render-ingress.sh writes this file.
 ---
 apiVersion: v1
 kind: Namespace

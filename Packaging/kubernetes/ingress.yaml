@@ -1,4 +1,5 @@
-# Apus as the controller for Ingresses of the class nginx; see docs/kubernetes.md. Packaging/render-ingress.sh writes this file.
+# Apus as the controller for Ingresses of the class nginx and for Gateways; see docs/kubernetes.md and docs/gateway-api.md.
+# Packaging/render-ingress.sh writes this file.
 ---
 apiVersion: v1
 kind: Namespace
@@ -53,6 +54,8 @@ data:
     kubernetes:
       class: nginx
       config_map: apus/apus-nginx
+      gateways:
+        service: apus/apus
       listener:
       - http
       - https
@@ -85,7 +88,14 @@ rules:
   - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services, secrets], verbs: [list, watch]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [list, watch]}
   - {apiGroups: [networking.k8s.io], resources: [ingresses/status], verbs: [patch]}
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses, gateways, httproutes, grpcroutes, referencegrants]
+    verbs: [list, watch]
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses/status, gateways/status, httproutes/status, grpcroutes/status]
+    verbs: [patch]
   - {apiGroups: [""], resources: [events], verbs: [create]}
   # A pod finds its zone there.
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
@@ -107,6 +117,8 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [apus-nginx], verbs: [list, watch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [apus-key], verbs: [get, patch]}
+  # Each Gateway has a Service here.
+  - {apiGroups: [""], resources: [services], verbs: [create, patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -166,7 +178,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "9903"
         # Another apus.yaml replaces the pods, one after the other.
-        checksum/configuration: 97965bb7fa2d9dfe60cfaa4e5a99bfca60c8ed4a2924d02dd4a89b1ee83209a4
+        checksum/configuration: 7993ad0f1f32469d90a17fa66f21e7c755ee16a59db83b7a2d4fceb3dad3f9c5
     spec:
       serviceAccountName: apus
       # Longer than drain.notice and drain.deadline together.

@@ -16,6 +16,12 @@ service:
   annotations: {}
   ports: {http: 80, https: 443}
 
+# Whether the Gateways are served whose GatewayClass has the controller apus/gateway; a cluster without Gateway API needs no change.
+# Each gets a Service like the one above, with these annotations, or with those above where these are empty.
+gateways:
+  enabled: true
+  annotations: {}
+
 # Operators' decisions and ordered certificates outlive a restart of all pods where each has a volume.
 # Without one they live as long as any pod does.
 storage:

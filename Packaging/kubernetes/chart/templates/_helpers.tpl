@@ -24,6 +24,13 @@ kubernetes:
   {{- if .Values.status }}
   publish_service: {{ .Release.Namespace }}/{{ .Release.Name }}
   {{- end }}
+  {{- if (.Values.gateways).enabled }}
+  gateways:
+    service: {{ .Release.Namespace }}/{{ .Release.Name }}
+    {{- with .Values.gateways.annotations | default .Values.service.annotations }}
+    annotations: {{ toJson . }}
+    {{- end }}
+  {{- end }}
 health: {address: "[::]:9902"}
 admin: {address: "unix:/run/apus/admin.sock"}
 metrics: {address: "[::]:9903"}

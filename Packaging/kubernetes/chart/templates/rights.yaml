@@ -13,11 +13,19 @@ rules:
   - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [list, watch]}
   - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch]}
   - {apiGroups: [""], resources: [services, secrets], verbs: [list, watch]}
-  {{- if dig "kubernetes" "namespace_selector" "" .Values.config }}
+  {{- if or (.Values.gateways).enabled (dig "kubernetes" "namespace_selector" "" .Values.config) }}
   - {apiGroups: [""], resources: [namespaces], verbs: [list, watch]}
   {{- end }}
   {{- if .Values.status }}
   - {apiGroups: [networking.k8s.io], resources: [ingresses/status], verbs: [patch]}
+  {{- end }}
+  {{- if (.Values.gateways).enabled }}
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses, gateways, httproutes, grpcroutes, referencegrants]
+    verbs: [list, watch]
+  - apiGroups: [gateway.networking.k8s.io]
+    resources: [gatewayclasses/status, gateways/status, httproutes/status, grpcroutes/status]
+    verbs: [patch]
   {{- end }}
   - {apiGroups: [""], resources: [events], verbs: [create]}
   # A pod finds its zone there.
@@ -39,6 +47,10 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name }}-nginx], verbs: [list, watch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}-key], verbs: [get, patch]}
+  {{- if (.Values.gateways).enabled }}
+  # Each Gateway has a Service here.
+  - {apiGroups: [""], resources: [services], verbs: [create, patch, delete]}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
