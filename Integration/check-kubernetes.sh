@@ -12,19 +12,12 @@
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=support/kubernetes/enter.sh
+source "$APUS_ROOT/Integration/support/kubernetes/enter.sh"
 
-TOOLS=${APUS_KUBERNETES:-$APUS_ROOT/.build-kubernetes}
-if [[ ${1:-} != --inside ]]; then
-    require_packages iproute2 openssl python3 util-linux
-    require_program "$TOOLS" kube-apiserver kubernetes-server=1.34 kubernetes-client=1.34 etcd=3.4 kubernetes-helm=4
-    build_apus
-    export APUS
-    # When the first process of these namespaces ends, the kernel ends all others.
-    exec unshare --net --pid --fork --mount-proc --kill-child "$BASH" "${BASH_SOURCE[0]}" --inside "$@"
-fi
+enter_namespaces "$@"
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"
 
-PATH=$TOOLS/bin:$PATH
 if [[ ${2:-} == --scale ]]; then CHECK=scale; else CHECK=check; fi
 python3 "$SUPPORT/kubernetes/$CHECK.py" "$WORK" "$APUS" "$APUS_ROOT/Packaging"

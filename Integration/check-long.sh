@@ -3,7 +3,8 @@
 # 10,000 seeds, speed, an upgrade from the release and back, the package on hosts with systemd, the container image, a whole site
 # of hosts, and two builds that must be the same. They need an hour and three quarters on two cores.
 #
-#   APUS_RELEASED   the revision that is upgraded from; default: the last release
+#   APUS_RELEASED      the revision that is upgraded from; default: the last release
+#   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -37,6 +38,7 @@ step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integr
 step "what bans cost" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
+step "the conformance tests of Gateway API" "$APUS_ROOT/Integration/check-gateways.sh"
 step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$APUS_RELEASED"
 needed_step "the package" build_package
 APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)

@@ -193,19 +193,19 @@ class Pod(http.server.ThreadingHTTPServer):
 
     count = 0
 
-    def __init__(self, plane, namespace, app, zone="a", certificate=None):
+    def __init__(self, plane, namespace, app, zone="a", certificate=None, port=8000, handler=Echo):
         Pod.count += 1
         self.plane, self.name, self.requests, self.connections = plane, f"{namespace}-{app}-{Pod.count}", 0, set()
         self.path = f"{CORE.format(namespace, 'pods')}/{self.name}"
         address = f"10.88.2.{Pod.count}"
         run("ip", "address", "add", f"{address}/16", "dev", "pods")
-        super().__init__((address, 8000), Echo)
+        super().__init__((address, port), handler)
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(*certificate)
             self.socket = context.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
-        container = {"name": "app", "image": "app", "ports": [{"name": "web", "containerPort": 8000}]}
+        container = {"name": "app", "image": "app", "ports": [{"name": "web", "containerPort": port}]}
         spec = {"nodeName": f"node-{zone}", "containers": [container]}
         plane.ask("POST", CORE.format(namespace, "pods"), {"metadata": {"name": self.name, "labels": {"app": app}}, "spec": spec})
         status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}], "conditions": [{"type": "Ready", "status": "True"}]}
