@@ -11,6 +11,7 @@ package protocol Packable {
 ///
 /// Lists are made of records that begin with their length. So a reader skips what a later release has added to a record, and finds
 /// its own defaults where an earlier one wrote less. It never traps, and allocates no more than the bytes can hold.
+@usableFromInline
 package struct Packer {
     /// What was written so far, or what is read.
     package private(set) var bytes: [UInt8]
@@ -56,29 +57,36 @@ package struct Packer {
     }
 
     /// A whole number: 7 bits a byte, the lowest first.
+    ///
+    /// It is inlined, since the generic conversions cost more than all the rest.
+    @inlinable
     package mutating func number<Number: FixedWidthInteger>(_ value: inout Number) {
+        if let read = wideNumber(UInt64(clamping: value)) { value = Number(clamping: read) }
+    }
+
+    /// Writes a number, or returns the one that it reads.
+    @usableFromInline
+    mutating func wideNumber(_ written: UInt64) -> UInt64? {
         guard isReading else {
-            var rest = UInt64(clamping: value)
+            var rest = written
             while rest >= 0x80 {
                 bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
                 rest >>= 7
             }
             bytes.append(UInt8(truncatingIfNeeded: rest))
-            return
+            return nil
         }
-        guard position < end else { return }
+        guard position < end else { return nil }
         var (result, shift): (UInt64, UInt64) = (0, 0)
         while position < end, shift < 64 {
             let byte = bytes[position]
             position += 1
             result |= UInt64(byte & 0x7F) << shift
-            if byte < 0x80 {
-                value = Number(clamping: result)
-                return
-            }
+            if byte < 0x80 { return result }
             shift += 7
         }
         fail()
+        return nil
     }
 
     /// A whole number that may be missing; 0 is.
