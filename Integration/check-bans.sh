@@ -3,6 +3,8 @@
 #
 #   APUS        the program to check; default: built from this repository
 #   APUS_TIMED  set it to fail where a goal for CPU time is missed
+#   APUS_CHECK_SECONDS
+#               of each load that is measured; default 40, in which the file of the bans is written at least once
 #   APUS_KEEP   set it to keep the folder with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh

@@ -5,6 +5,7 @@ usage: ban_costs.py PID PID_OF_ANOTHER_NODE LISTENER TLS_LISTENER ADMIN_SOCKET_O
 
 import ipaddress
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -16,7 +17,7 @@ from scale import memory, processor_time, until
 
 CDN, BANNED, OTHER = "127.0.0.2", "127.0.2.1", "127.0.2.9"
 FIRST = ipaddress.ip_address("10.0.0.0")
-BANS, RATE, SECONDS = 100_000, 1_000, 10
+BANS, RATE, SECONDS = 100_000, 1_000, int(os.environ.get("APUS_CHECK_SECONDS", 40))
 
 
 def connect(address, source):

@@ -10,12 +10,16 @@ import Statistics
 final class TableKeeper: Sendable {
     /// Between two readings of a member's changes, and between two writes of the file.
     private static let reviewInterval = Duration.seconds(5)
+    /// A large file is written less often: once in an interval for each so many bytes.
+    private static let bytesOfInterval = 1 << 20
     private static let fileSizeMax = 256 << 20
 
     private struct State {
         var cursors: [String: SharedCursor] = [:]
         /// The table's number of changes when the file was written.
         var written: UInt64 = 0
+        /// Its bytes then.
+        var size = 0
         var hasFailed = false
     }
 
@@ -59,10 +63,14 @@ final class TableKeeper: Sendable {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.sendNews(alongside) }
             group.addTask { await self.readChanges() }
-            var rounds = 0
+            var (rounds, writtenIn) = (0, 0)
             while (try? await Task.sleep(for: Self.reviewInterval)) != nil {
                 rounds += 1
                 if rounds.isMultiple(of: 12) { self.table.sweep(now: WallClock.milliseconds) }
+                guard rounds - writtenIn > self.state.withLockedValue({ $0.size }) / Self.bytesOfInterval else {
+                    continue
+                }
+                writtenIn = rounds
                 _ = await self.write()
             }
         }
@@ -85,7 +93,7 @@ final class TableKeeper: Sendable {
                 group.addTask { await self.send(self.table.takeUntold()) }
                 group.addTask { await alongside() }
                 // Each member takes a connection, so a large cluster gathers news for longer.
-                try? await Task.sleep(for: .milliseconds(max(100, 4 * self.questions.others.count)))
+                try? await Task.sleep(for: .milliseconds(max(200, 4 * self.questions.others.count)))
             }
         }
     }
@@ -127,7 +135,9 @@ final class TableKeeper: Sendable {
         var reason: String?
         do {
             try await NIOThreadPool.singleton.runIfActive {
-                try FileBytes.replace(path, with: table.fileBytes, isPrivate: true)
+                let bytes = table.fileBytes
+                self.state.withLockedValue { $0.size = bytes.count }
+                try FileBytes.replace(path, with: bytes, isPrivate: true)
             }
         } catch {
             reason = "\(path): \((error as? FileBytes.Failure)?.text ?? "\(error)")"
