@@ -153,13 +153,15 @@ watch_page() {
     if [[ -s $WORK/check.log ]]; then tail -n 5 "$WORK/check.log" && fail "the checks came to their end (status $status)"; fi
 }
 
-# Serves the page with the current answer of a node, unchanged and changed; sets RECORDED to the addresses.
+# Serves the page with the current answers of a node, unchanged and changed; sets RECORDED to the addresses.
 start_recorded_pages() {
     local kind
     RECORDED=()
-    admin b /v1/cluster >"$WORK/document.json"
+    mkdir "$WORK/answers"
+    "$APUS" ban 192.0.2.7 --for 1h --reason scraping --admin "unix:$WORK/b.sock" >/dev/null
+    for kind in cluster top bans; do admin b "/v1/$kind" >"$WORK/answers/$kind.json"; done
     for kind in hostile large same; do
-        start "$kind" python3 "$SUPPORT/recorded_page.py" "$APUS_ROOT/Sources/Page/Files" "$WORK/document.json" "$kind"
+        start "$kind" python3 "$SUPPORT/recorded_page.py" "$APUS_ROOT/Sources/Page/Files" "$WORK/answers" "$kind"
         wait_until 5 test -s "$WORK/$kind.log" || die "the page is not served"
         RECORDED+=("127.0.0.1:$(cat "$WORK/$kind.log")")
     done

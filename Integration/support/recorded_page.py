@@ -1,6 +1,6 @@
-"""Serves the page with a recorded answer of /v1/cluster, as it is or changed; prints the port.
+"""Serves the page with recorded answers of /v1/cluster, /v1/top and /v1/bans, as they are or changed; prints the port.
 
-usage: recorded_page.py FOLDER_WITH_PAGE DOCUMENT KIND
+usage: recorded_page.py FOLDER_WITH_PAGE FOLDER_WITH_ANSWERS KIND
 
 same      as it is
 hostile   each text is one that a browser would run if it were taken for HTML
@@ -74,8 +74,8 @@ def history(document):
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         address = urllib.parse.urlsplit(self.path)
-        if address.path == "/v1/cluster":
-            return self.answer("application/json", json.dumps(DOCUMENT).encode())
+        if address.path in ANSWERS:
+            return self.answer("application/json", json.dumps(ANSWERS[address.path]).encode())
         if address.path == "/v1/cluster/events":
             return self.tell_events(urllib.parse.parse_qs(address.query, keep_blank_values=True).get("pool"))
         if address.path == "/v1/cluster/history":
@@ -113,11 +113,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     FOLDER, KIND = pathlib.Path(sys.argv[1]), sys.argv[3]
-    DOCUMENT = json.loads(pathlib.Path(sys.argv[2]).read_text())
+    ANSWERS = {f"/v1/{file.stem}": json.loads(file.read_text()) for file in pathlib.Path(sys.argv[2]).iterdir()}
     if KIND == "hostile":
-        DOCUMENT = spoil(DOCUMENT)
+        ANSWERS = spoil(ANSWERS)
     elif KIND == "large":
-        DOCUMENT = enlarge(DOCUMENT)
+        ANSWERS["/v1/cluster"] = enlarge(ANSWERS["/v1/cluster"])
+    DOCUMENT = ANSWERS["/v1/cluster"]
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     print(server.server_port, flush=True)
     server.serve_forever()
