@@ -21,9 +21,10 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
 source "$SUPPORT/checks.sh"
 
-# Runs a command as its page has it; its output is in WORK/output: typed PAGE BEGINNING
+# Runs a command as its page has it; its output is in WORK/output: typed PAGE BEGINNING [FURTHER-OPTIONS]
 typed() {
     find_command "$1" "$2"
+    if (($# > 2)); then COMMAND="${COMMAND%%#*} $3"; fi
     if bash -c "$COMMAND" >"$WORK/output" 2>"$WORK/errors"; then
         pass "$1: $2"
     else
@@ -140,6 +141,63 @@ check_page() {
     kill_group "$STARTED"
 }
 
+is_tailed() {
+    curl --silent http://127.0.0.1:8080/api/tiny
+    grep --quiet /api/tiny "$WORK/tail.log"
+}
+
+check_tail() {
+    local node
+    cat >tail.yaml <<YAML
+listeners: {web: {address: "127.0.0.1:8080", pool: api}}
+pools: {api: {backends: ["127.0.0.1:1"]}}
+admin: {address: "unix:/run/apus/admin.sock"}
+YAML
+    start tailed apus run tail.yaml
+    node=$STARTED
+    wait_until 20 apus status || die "no node comes up: $(tail -n 3 "$WORK/tailed.log")"
+    find_command docs/bans.md 'apus tail '
+    start tail bash -c "exec $COMMAND"
+    expect "docs/bans.md: apus tail shows a request that fails" wait_until 10 is_tailed
+    kill_group "$STARTED"
+    typed docs/bans.md 'apus top ' --once
+    kill_group "$node"
+}
+
+check_bans() {
+    typed docs/bans.md 'apus ban 192.0.2.7 '
+    typed docs/bans.md 'apus ban 192.0.2.8 '
+    typed docs/bans.md 'apus unban '
+    typed docs/bans.md 'apus bans '
+    expect "it lists the network" output_has '198\.51\.100\.0/24.*scraping'
+    expect "and not the address that was let in again" not output_has '192\.0\.2\.7'
+}
+
+# One host with the two files of the page. Nothing is watched here: check-rollouts.sh does that.
+check_rollouts() {
+    local node watch='--watch 1s --requests 0'
+    apus keygen >/etc/apus/cluster.key
+    apus keygen >rollout.token
+    chmod 600 /etc/apus/cluster.key rollout.token
+    example docs/rollouts.md yaml |
+        sed -e "s|^rollout: true|rollout: {token_file: $PWD/rollout.token}|" \
+            -e 's|^admin: {address: \(.*\)}|admin: {address: [\1, "127.0.0.1:9901"]}|' >host.yaml
+    awk '/^```yaml$/ { inside = ++count == 2; next } /^```$/ { inside = 0 } inside' "$APUS_ROOT/docs/rollouts.md" >site.yaml
+    start host apus run host.yaml
+    node=$STARTED
+    wait_until 20 apus rollout list || die "no node comes up: $(tail -n 3 "$WORK/host.log")"
+    typed docs/rollouts.md 'apus rollout site.yaml --note' "$watch"
+    expect_status "the shared site serves" 200 http://127.0.0.1/tiny
+    typed docs/rollouts.md 'apus rollout list'
+    expect "it lists the note" output_has capacity
+    typed docs/rollouts.md 'apus rollout diff'
+    sed --in-place s/10.0.1.10/10.0.1.11/ site.yaml
+    typed docs/rollouts.md 'apus rollout site.yaml --admin' "$watch"
+    typed docs/rollouts.md 'apus rollout back'
+    expect "the first backend is back" wait_until 10 bash -c 'apus pools | grep 10.0.1.10:8000'
+    kill_group "$node"
+}
+
 check_passwords() {
     local command
     command=$(sed -nE 's/.*(apus passwd alice [^\x60]*).*/\1/p' "$APUS_ROOT/docs/access.md")
@@ -173,6 +231,8 @@ is_run_elsewhere() {
         *Integration/check-upgrade.sh*) ;;
         # Measurements, which take too long.
         *Integration/bench* | *Integration/check-scale.sh* | *Integration/check-kubernetes.sh*) ;;
+        # Steps of .ci/run, here with their measurements.
+        *Integration/check-openid.sh* | *Integration/check-bans.sh*) ;;
         *) return 1 ;;
     esac
 }
@@ -187,7 +247,7 @@ check_all_are_run() {
 
 replace_system_folders
 mkdir -p /etc/nginx /etc/haproxy
-echo '10.0.1.20 spare.example.com' >>/etc/hosts
+printf '%s\n' '10.0.1.20 spare.example.com' '127.0.0.1 lb-1.example.com' >>/etc/hosts
 BACKEND_HOSTS=(127.0.0.1 10.0.1.10 10.0.1.11 10.0.1.12 10.0.1.20)
 BACKEND_LINES='listen 127.0.0.1:8001; listen 127.0.0.1:8002; listen 127.0.0.1:8003;'
 start_backend backends 8000
@@ -195,9 +255,12 @@ cd "$WORK/user"
 check_first_configuration
 check_imports
 check_error
+check_tail
+check_rollouts
 start_site
 check_backends
 check_observing
+check_bans
 check_passwords
 check_all_are_run
 summarize
