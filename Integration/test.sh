@@ -45,7 +45,7 @@ FAILED=()
 # run_tests WHICH SWIFT-TESTING-OPTION...
 run_tests() {
     log "running the tests: $1"
-    timeout 1200 "$TESTS" --testing-library swift-testing "${@:2}" || FAILED+=("$1")
+    timeout 1200 "$TESTS" --testing-library swift-testing "${@:2}" 2>&1 | tee --append "$SEEN" || FAILED+=("$1")
 }
 
 # Tests with sockets wait most of the time, and have timeouts. The others need the processors for a minute, so they run meanwhile
@@ -57,16 +57,19 @@ swift build "${OPTIONS[@]}" --build-tests
 TESTS=$(swift build "${OPTIONS[@]}" --show-bin-path)/apusPackageTests.xctest
 log "running the tests: 2 minutes"
 cd "$APUS_ROOT"
-OUTPUT=$(mktemp)
+OUTPUT=$(mktemp) SEEN=$(mktemp)
 nice -n 19 timeout 1200 "$TESTS" --testing-library swift-testing --skip "$SOCKETS|^ClusterTests\." >"$OUTPUT" 2>&1 &
 WITHOUT_SOCKETS=$!
-trap 'kill "$WITHOUT_SOCKETS" 2>/dev/null || true; rm -f "$OUTPUT"' EXIT
+trap 'kill "$WITHOUT_SOCKETS" 2>/dev/null || true; rm -f "$OUTPUT" "$SEEN"' EXIT
 run_tests "clusters" --filter '^ClusterTests\.' --experimental-maximum-parallelization-width 8
 run_tests "whole nodes, and what else has sockets" --filter "$SOCKETS" --experimental-maximum-parallelization-width 32
 log "the tests without sockets"
 wait "$WITHOUT_SOCKETS" || FAILED+=("all without sockets")
 cat "$OUTPUT"
 if ((${#FAILED[@]} > 0)); then
+    # The failures once more, since they stand among thousands of lines.
+    grep --text --no-filename --max-count=10 --extended-regexp '✘ Test .* recorded an issue|Fatal error|Program crashed' \
+        "$SEEN" "$OUTPUT" | cut --bytes=-500 >&2 || true
     printf 'FAILED: %s\n' "${FAILED[@]}" >&2
     exit 1
 fi
