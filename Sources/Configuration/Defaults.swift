@@ -66,24 +66,6 @@ extension Pool.TLS {
     package static let defaults = Self(verifies: true, minimum: .version12)
 }
 
-extension Pool {
-    /// A pool without backends, all else as when its section has nothing but `backends`.
-    init(name: String) {
-        self.init(
-            name: name,
-            algorithm: .roundRobin,
-            hashKey: .clientIP,
-            backends: [],
-            healthCheck: nil,
-            passiveHealth: .defaults,
-            keepalive: 32,
-            timeouts: .defaults,
-            queue: .defaults,
-            critical: false
-        )
-    }
-}
-
 extension Pool.Timeouts {
     /// 2 s to connect, 30 s to answer, 60 s idle, 1 h in a tunnel.
     package static let defaults = Self(connect: .seconds(2), response: .seconds(30), idle: .seconds(60))

@@ -38,7 +38,7 @@ extension Route {
         }
     }
 
-    package var openID: OpenID? { if case .openID(let signIn) = authentication { signIn } else { nil } }
+    package var openID: OpenID? { if case .openID(let signIn) = self.authentication { signIn } else { nil } }
 }
 
 extension Listener {

@@ -1,92 +1,112 @@
 package import Base
 
 /// An entry of `pools`: a named set of backends with one algorithm, one health check, one set of limits.
+@dynamicMemberLookup
+@usableFromInline
 package struct Pool: Sendable, Equatable {
     /// The key in the file.
     package var name: String
-    /// How a backend is chosen.
-    ///
-    /// Default `round_robin`, as nginx, HAProxy and Envoy: whoever knows one of them knows what to expect.
-    package var algorithm: Algorithm
-    /// What `consistent_hash` and `maglev` hash; default `client_ip`, which every request has.
-    package var hashKey: HashKey
     /// Backends in the file's order, names unique; empty only where ``sources`` has all of them.
     ///
     /// As read from the file, one that is named by host stands for all its addresses. The data plane is given pools in which
     /// each stands for one.
-    package var backends: [Backend]
+    package var backends: [Backend] = []
     /// What it comes from, such as `container shop-web-1`; nil for the file.
     package var origin: String?
     /// Lists of backends that are kept elsewhere and change by themselves.
     package var sources: [BackendSource] = []
-    /// Active health check; nil when none is configured.
-    @Boxed package var healthCheck: HealthCheck?
-    /// Passive health; nil when switched off with `passive_health: off`.
-    ///
-    /// On by default: a backend that fails should not wait for its next check, and a pool may have no check at all.
-    @Boxed package var passiveHealth: PassiveHealth?
-    /// Idle connections kept for each event loop and backend; 0 closes after each exchange.
-    ///
-    /// Default 32: nginx's documented start; enough for some thousand requests a second at 10 ms each.
-    package var keepalive: Int
-    /// How long backends may take.
-    package var timeouts: Timeouts
-    /// Requests that wait while every usable backend is at `max_connections`.
-    package var queue: Queue
-    /// Whether the node is ready only while this pool has a usable backend.
-    ///
-    /// Default false: one dead pool of many must not take the others' traffic away.
-    package var critical: Bool
-    /// How a backend that comes (back) up takes on its share; nil, the default, for at once.
-    ///
-    /// Off by default: most backends are warm when they report that they are healthy, and the others carry what a ramp holds
-    /// back.
-    package var slowStart: SlowStart?
-    /// Per cent of the pool that may be down before all of it is used again, 0 to 100; nil (`off`), the default, for never.
-    ///
-    /// Off by default: when every backend is unhealthy, a client is better served by an honest 503.
-    package var panicThreshold: Int?
-    /// What keeps a client at its backend; nil, the default, for nothing.
-    @Boxed package var sticky: Sticky?
-    /// The version of the PROXY protocol that tells backends the clients' addresses; nil, the default, for none.
-    package var sendProxy: SendProxy?
+    /// All else; a pool shows these as properties of its own.
+    @usableFromInline
+    package var options: CopyOnWrite<Options> = Options.defaults
+
+    @inlinable
+    @inline(__always)
+    package subscript<Value>(dynamicMember path: WritableKeyPath<Options, Value>) -> Value {
+        // Straight from the box: a getter in between would copy all options.
+        get { options.box.value[keyPath: path] }
+        _modify { yield &options.value[keyPath: path] }
+    }
+
+    /// How a pool treats its backends.
+    @usableFromInline
+    package struct Options: Sendable, Equatable {
+        static let defaults = CopyOnWrite(Self())
+
+        /// How a backend is chosen.
+        ///
+        /// Default `round_robin`, as nginx, HAProxy and Envoy: whoever knows one of them knows what to expect.
+        package var algorithm = Algorithm.roundRobin
+        /// What `consistent_hash` and `maglev` hash; default `client_ip`, which every request has.
+        package var hashKey = HashKey.clientIP
+        /// Active health check; nil when none is configured.
+        @Boxed package var healthCheck: HealthCheck?
+        /// Passive health; nil when switched off with `passive_health: off`.
+        ///
+        /// On by default: a backend that fails should not wait for its next check, and a pool may have no check at all.
+        @Boxed package var passiveHealth: PassiveHealth? = .defaults
+        /// Idle connections kept for each event loop and backend; 0 closes after each exchange.
+        ///
+        /// Default 32: nginx's documented start; enough for some thousand requests a second at 10 ms each.
+        package var keepalive = 32
+        /// How long backends may take.
+        package var timeouts = Timeouts.defaults
+        /// Requests that wait while every usable backend is at `max_connections`.
+        package var queue = Queue.defaults
+        /// Whether the node is ready only while this pool has a usable backend.
+        ///
+        /// Default false: one dead pool of many must not take the others' traffic away.
+        package var critical = false
+        /// How a backend that comes (back) up takes on its share; nil, the default, for at once.
+        ///
+        /// Off by default: most backends are warm when they report that they are healthy, and the others carry what a ramp holds
+        /// back.
+        package var slowStart: SlowStart?
+        /// Per cent of the pool that may be down before all of it is used again, 0 to 100; nil (`off`), the default, for never.
+        ///
+        /// Off by default: when every backend is unhealthy, a client is better served by an honest 503.
+        package var panicThreshold: Int?
+        /// What keeps a client at its backend; nil, the default, for nothing.
+        @Boxed package var sticky: Sticky?
+        /// The version of the PROXY protocol that tells backends the clients' addresses; nil, the default, for none.
+        package var sendProxy: SendProxy?
+        /// How its backends speak TLS; nil, the default, when they do not.
+        @Boxed package var tls: TLS?
+        /// Whether its backends speak HTTP/2 (`protocol: h2`): agreed on by ALPN with TLS, by prior knowledge without.
+        ///
+        /// Default false.
+        package var isHTTP2 = false
+        /// Exchanges at a time on one connection of HTTP/2, 1 to 10,000; backends may ask for fewer.
+        ///
+        /// Default 100: what RFC 9113 section 6.5.2 wants of every server.
+        package var concurrentStreams = 100
+        /// When requests go to another backend; nil, the default, for ``Retries/defaults`` without a budget.
+        @Boxed package var retries: Retries?
+        /// Exchanges in flight at a time with all of its backends together, 1 to 1,000,000; nil, the default, for no limit.
+        package var maxConnections: Int?
+        /// Whether a request is given up at its backend when its client ends its side of the connection.
+        ///
+        /// Default false: such a client may only have finished sending, and still wait for the answer.
+        package var abortsOnClose = false
+        /// Whether a request's body is buffered before a backend gets the request, as far as there is room for it.
+        ///
+        /// Default false: a body is passed on as it comes.
+        package var buffersRequests = false
+        /// What becomes of connections of listeners with `protocol: tcp` when checks find their backend down.
+        ///
+        /// Default `keep`, as HAProxy and Envoy: a check that fails says nothing of a session that works, and whoever is closed
+        /// loses its state.
+        package var onDown = OnDown.keep
+        /// How long such connections may stay at a backend that an operator drains, counted from the decision; nil, the default,
+        /// for as long as they last.
+        ///
+        /// Without it a drain breaks nothing, and may never end.
+        package var drainDeadline: Duration?
+    }
 
     /// A version of the PROXY protocol.
     package enum SendProxy: String, Sendable, CaseIterable {
         case v1, v2
     }
-    /// How its backends speak TLS; nil, the default, when they do not.
-    @Boxed package var tls: TLS?
-    /// Whether its backends speak HTTP/2 (`protocol: h2`): agreed on by ALPN with TLS, by prior knowledge without.
-    ///
-    /// Default false.
-    package var isHTTP2 = false
-    /// Exchanges at a time on one connection of HTTP/2, 1 to 10,000; backends may ask for fewer.
-    ///
-    /// Default 100: what RFC 9113 section 6.5.2 wants of every server.
-    package var concurrentStreams = 100
-    /// When requests go to another backend; nil, the default, for ``Retries/defaults`` without a budget.
-    @Boxed package var retries: Retries?
-    /// Exchanges in flight at a time with all of its backends together, 1 to 1,000,000; nil, the default, for no limit.
-    package var maxConnections: Int?
-    /// Whether a request is given up at its backend when its client ends its side of the connection.
-    ///
-    /// Default false: such a client may only have finished sending, and still wait for the answer.
-    package var abortsOnClose = false
-    /// Whether a request's body is buffered before a backend gets the request, as far as there is room for it.
-    ///
-    /// Default false: a body is passed on as it comes.
-    package var buffersRequests = false
-    /// What becomes of connections of listeners with `protocol: tcp` when checks find their backend down.
-    ///
-    /// Default `keep`, as HAProxy and Envoy: a check that fails says nothing of a session that works, and whoever is closed
-    /// loses its state.
-    package var onDown = OnDown.keep
-    /// How long such connections may stay at a backend that an operator drains, counted from the decision; nil, the default,
-    /// for as long as they last.
-    ///
-    /// Without it a drain breaks nothing, and may never end.
-    package var drainDeadline: Duration?
 
     /// What becomes of connections whose backend goes down.
     package enum OnDown: String, Sendable, CaseIterable {
@@ -204,9 +224,7 @@ package struct Pool: Sendable, Equatable {
 extension Pool {
     /// Whether nothing but the backends differs.
     package func isSame(as other: Pool) -> Bool {
-        var other = other
-        (other.backends, other.sources) = (self.backends, self.sources)
-        return self == other
+        self.options == other.options && self.name == other.name && self.origin == other.origin
     }
 }
 

@@ -30,7 +30,7 @@ extension Route {
         package var weight: Int
     }
 
-    package enum PathChange: Sendable, Hashable {
+    package enum PathChange: Sendable, Equatable {
         /// `path`: another path.
         case whole(String)
         /// `path_prefix`: what stands in the place of the prefix that the route matched; never ends in `/`, but for `/`.
@@ -38,7 +38,7 @@ extension Route {
     }
 
     /// `query` of a rewrite or a redirect: another query.
-    package enum QueryChange: Sendable, Hashable {
+    package enum QueryChange: Sendable, Equatable {
         /// A text: the whole query without its `?`; empty for none.
         case whole(String)
         /// `set` and `remove`: parameters that replace all of the same name, and those that go; the others stay as they were sent.
@@ -54,13 +54,13 @@ extension Route {
     }
 
     /// A parameter of a query, without escapes.
-    package struct Parameter: Sendable, Hashable {
+    package struct Parameter: Sendable, Equatable {
         package var name: String
         package var value: String
     }
 
     /// The `rewrite` of a route: what the backend sees instead of what the client asked for.
-    package struct Rewrite: Sendable, Hashable {
+    package struct Rewrite: Sendable, Equatable {
         package var path: PathChange?
         /// Nil keeps the client's.
         package var query: QueryChange?
@@ -96,14 +96,14 @@ extension Route {
     }
 
     /// A header field as it is written.
-    package struct HeaderLine: Sendable, Hashable {
+    package struct HeaderLine: Sendable, Equatable {
         package var name: String
         /// Visible ASCII and spaces within.
         package var value: String
     }
 
     /// `request_headers` and `response_headers`: first fields are removed, then set, then added.
-    package struct HeaderChanges: Sendable, Hashable {
+    package struct HeaderChanges: Sendable, Equatable {
         /// Replace all fields with the same names.
         package var set: [HeaderLine] = []
         /// Are appended after the existing fields.
@@ -141,13 +141,13 @@ extension Route {
     }
 
     /// The `limits` of a route, in place of the listener's.
-    package struct Limits: Sendable, Hashable {
+    package struct Limits: Sendable, Equatable {
         /// Bytes of a body; nil keeps the listener's limit.
         package var bodySize: BodySize?
     }
 
     /// A limit on bodies.
-    package enum BodySize: Sendable, Hashable {
+    package enum BodySize: Sendable, Equatable {
         case unlimited
         /// At most so many bytes.
         case bytes(Int)

@@ -24,5 +24,5 @@ extension Route {
     /// What a route with `files` and nothing else answers where there is no file.
     package static let missingFile = FixedAnswer(status: 404)
     /// Whether nothing answers requests for which there is no file.
-    package var hasOnlyFiles: Bool { files != nil && target == .respond(Self.missingFile) }
+    package var hasOnlyFiles: Bool { self.files != nil && target == .respond(Self.missingFile) }
 }

@@ -327,7 +327,8 @@ extension Discovery.StateMachine {
 extension Pool {
     /// Whether its health check or TLS settings need backends with a host and a port.
     fileprivate var needsAddresses: Bool {
-        healthCheck?.port != nil || tls?.verifies == true && tls?.serverName == nil && tls?.asksForHosts == false
+        self.healthCheck?.port != nil
+            || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.asksForHosts == false
     }
 }
 

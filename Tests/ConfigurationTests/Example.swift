@@ -121,8 +121,6 @@ enum Example {
 
     static let api = Pool(
         name: "api",
-        algorithm: .consistentHash,
-        hashKey: .header("x-user"),
         backends: [
             .init(
                 name: "10.0.1.10:8000",
@@ -136,6 +134,12 @@ enum Example {
             .init(name: "app.example:8000", address: .host("app.example", port: 8000), weight: 1, maxConnections: nil),
             .init(name: "unix:/run/app.sock", address: .unix("/run/app.sock"), weight: 1, maxConnections: nil),
         ],
+        options: CopyOnWrite(options)
+    )
+
+    private static let options = Pool.Options(
+        algorithm: .consistentHash,
+        hashKey: .header("x-user"),
         healthCheck: HealthCheck(
             kind: .http(check),
             interval: .seconds(10),

@@ -17,6 +17,8 @@ package struct PartMerger {
     private var known: [String: Known] = [:]
     /// What the parts were read for.
     private var listeners: [PartSource: PartContent.OpenListeners] = [:]
+    private var recentRoutes = RecentValues<Route.Options>()
+    private var recentPools = RecentValues<Pool.Options>()
 
     /// Nothing has been read yet.
     package init() {}
@@ -59,7 +61,7 @@ package struct PartMerger {
             let open = part.listenerModels.isEmpty ? own : part.listenerModels.compactMapValues { own[$0] }
             let read =
                 known[part.origin].flatMap { $0.part == part ? $0 : nil }
-                ?? Known(part, PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile))
+                ?? Known(part, shared(PartContent(part, for: open, checkRegex: checkRegex, checkFile: checkFile)))
             next[part.origin] = read
             whole.add(read.content, of: part)
         }
@@ -67,6 +69,14 @@ package struct PartMerger {
         whole.finish()
         whole.open(opened)
         return (whole.configuration, whole.faults)
+    }
+
+    /// The same content, whose routes and pools share their options with those of other parts.
+    private mutating func shared(_ content: PartContent) -> PartContent {
+        var content = content
+        for index in content.routes.indices { recentRoutes.share(&content.routes[index].route.options) }
+        for index in content.pools.indices { recentPools.share(&content.pools[index].options) }
+        return content
     }
 
     /// A configuration to which parts are being added, the oldest first.
@@ -172,8 +182,8 @@ extension Route {
         // Its names are those of the file's pools.
         case .named, .redirect, .respond: break
         }
-        if let mirror { route.mirror?.pool = index(mirror.pool) }
-        if case .service(var service) = authentication {
+        if let mirror = self.mirror { route.mirror?.pool = index(mirror.pool) }
+        if case .service(var service) = self.authentication {
             service.pool = index(service.pool)
             route.authentication = .service(service)
         }

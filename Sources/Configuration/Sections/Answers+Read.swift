@@ -137,10 +137,10 @@ extension Answers.RewriteBack {
 extension Route {
     /// Reads the route's keys for answers, and reports those that have no effect with its target.
     mutating func readAnswers(_ section: Section) {
-        answers = Answers.read(section)
+        self.answers = Answers.read(section)
         guard let own = ownAnswer else { return }
         let useful =
-            (own == "redirect" ? [] : ["error_pages"]) + (files == nil ? [] : ["response_rules", "compression"])
+            (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
         for key in Answers.keys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which no backend sees; remove it")
         }

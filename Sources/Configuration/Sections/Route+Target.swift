@@ -11,7 +11,7 @@ extension Route {
         switch target {
         case .pool, .split, .named: nil
         case .redirect: "redirect"
-        case .respond(Self.missingFile) where files != nil: "files"
+        case .respond(Self.missingFile) where self.files != nil: "files"
         case .respond: "respond"
         }
     }

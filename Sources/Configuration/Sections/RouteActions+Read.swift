@@ -12,25 +12,25 @@ extension Route {
     /// Reads these keys, and reports those that have no effect with the route's target.
     mutating func readActions(_ section: Section, pools: PoolNames) {
         let match = self.match
-        files = section.readOptional("files", Files.read)
-        rewrite = section.read("rewrite", default: Rewrite()) { Rewrite.read($0, match: match) }
-        requestHeaders = section.read("request_headers", default: HeaderChanges()) {
+        self.files = section.readOptional("files", Files.read)
+        self.rewrite = section.read("rewrite", default: Rewrite()) { Rewrite.read($0, match: match) }
+        self.requestHeaders = section.read("request_headers", default: HeaderChanges()) {
             HeaderChanges.read($0, for: .request)
         }
-        responseHeaders = section.read("response_headers", default: HeaderChanges()) {
+        self.responseHeaders = section.read("response_headers", default: HeaderChanges()) {
             HeaderChanges.read($0, for: .response)
         }
-        mirror = section.readOptional("mirror") { Mirror.read($0, pools: pools) }
-        timeouts = section.read("timeouts", default: Timeouts(), Timeouts.read)
-        limits = section.read("limits", default: Limits(), Limits.read)
-        rateLimit = section.readOptional("rate_limit", RateLimit.read)
-        clientLimit = section.readOptional("client_limit", ClientLimit.read)
-        bans = BanRule.readAll(section, of: .route)
-        retries = section.readOptional("retries", Retries.readRoute)
-        upgrades = section.readOptional("upgrades") { $0.upgrades() }
-        isTraced = section.read("traces", default: true) { $0.boolean() }
+        self.mirror = section.readOptional("mirror") { Mirror.read($0, pools: pools) }
+        self.timeouts = section.read("timeouts", default: Timeouts(), Timeouts.read)
+        self.limits = section.read("limits", default: Limits(), Limits.read)
+        self.rateLimit = section.readOptional("rate_limit", RateLimit.read)
+        self.clientLimit = section.readOptional("client_limit", ClientLimit.read)
+        self.bans = BanRule.readAll(section, of: .route)
+        self.retries = section.readOptional("retries", Retries.readRoute)
+        self.upgrades = section.readOptional("upgrades") { $0.upgrades() }
+        self.isTraced = section.read("traces", default: true) { $0.boolean() }
         guard let own = ownAnswer else { return }
-        let useful = ["response_headers", "traces", "ban"] + (files == nil ? [] : Self.fileKeys)
+        let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.fileKeys)
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.fail("has no effect with \(own), which no backend sees; remove it")
         }

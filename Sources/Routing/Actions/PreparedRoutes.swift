@@ -9,9 +9,8 @@ struct PreparedRoutes {
     /// What routes differ in most often.
     private struct Key: Hashable {
         var path: Route.Path?
-        var rewrite: Route.Rewrite
-        var headers: [Route.HeaderChanges]
-        var limits: Route.Limits
+        /// Such routes share their options.
+        var options: ObjectIdentifier
     }
 
     /// Those of the listener.
@@ -26,8 +25,7 @@ struct PreparedRoutes {
         var route = route
         (route.match.hosts, route.countedAs) = ([], nil)
         if case .pool = route.target { route.target = .pool(0) }
-        let headers = [route.requestHeaders, route.responseHeaders]
-        let key = Key(path: route.match.path, rewrite: route.rewrite, headers: headers, limits: route.limits)
+        let key = Key(path: route.match.path, options: route.options.identity)
         if let known = self.known[key], known.route == route { return known.prepared }
         let rules = try AnswerRules(route.answers.over(self.answers), for: route, shelf: self.shelf)
         let prepared = (RouteTemplates(route), RouteSettings(route, answers: rules))

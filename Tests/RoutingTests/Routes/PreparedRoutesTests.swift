@@ -5,9 +5,13 @@ import Testing
 
 @Suite("What routes have in common")
 struct PreparedRoutesTests {
+    private let options = CopyOnWrite(
+        Route.Options(requestHeaders: .init(set: [.init(name: "x-real-ip", value: "${client_ip}")]))
+    )
+
     private func route(_ number: Int, _ change: (inout Route) -> Void = { _ in }) -> Route {
         var route = Route(match: Route.Match(hosts: [.exact("h\(number).test")], path: .prefix("/a")), pool: number)
-        route.requestHeaders.set = [.init(name: "x-real-ip", value: "${client_ip}")]
+        route.options = options
         route.countedAs = "ingress \(number)"
         change(&route)
         return route

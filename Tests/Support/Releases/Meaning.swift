@@ -14,7 +14,12 @@ package enum Meaning {
         if mirror.displayStyle == .collection { return self.lines(ofList: mirror.children.map(\.value), at: path) }
         guard !mirror.children.isEmpty else { return ["\(path): \(value)"] }
         return mirror.children.flatMap { label, value in
-            guard String(describing: type(of: value)).hasPrefix("Boxed<") else {
+            let kind = String(describing: type(of: value))
+            // The options of routes and pools count as their own properties.
+            if kind.hasPrefix("CopyOnWrite<"), let options = Mirror(reflecting: value).descendant("box", "value") {
+                return self.lines(of: options, at: path)
+            }
+            guard kind.hasPrefix("Boxed<") else {
                 return self.lines(of: value, at: "\(path).\(label ?? "")")
             }
             // Such a property is stored under its name with an underscore before it.

@@ -1,0 +1,51 @@
+/// A large value that copies share until one of them changes it.
+///
+/// Thousands of routes and pools that a source makes by the same rules then need the memory of one, and compare by a pointer.
+@usableFromInline
+package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked Sendable {
+    /// Changed in place only while nothing else refers to it.
+    @usableFromInline
+    final class Box {
+        @usableFromInline
+        var value: Value
+
+        @inlinable
+        init(_ value: Value) { self.value = value }
+    }
+
+    @usableFromInline
+    var box: Box
+
+    init(_ value: Value) { box = Box(value) }
+
+    @inlinable
+    var value: Value {
+        _read { yield box.value }
+        _modify {
+            if !isKnownUniquelyReferenced(&box) { box = Box(box.value) }
+            yield &box.value
+        }
+    }
+
+    /// The same for all copies that share the value, as long as one of them exists.
+    package var identity: ObjectIdentifier { ObjectIdentifier(box) }
+
+    @inlinable
+    package static func == (one: Self, other: Self) -> Bool { one.box === other.box || one.value == other.value }
+}
+
+/// Lets equal values that were read apart share their memory.
+struct RecentValues<Value: Equatable & Sendable> {
+    /// Values that a new one is compared with.
+    private static var limit: Int { 32 }
+
+    /// The one that was used last comes first.
+    private var values: [CopyOnWrite<Value>] = []
+
+    /// Replaces a value by an equal one that was used lately.
+    mutating func share(_ value: inout CopyOnWrite<Value>) {
+        if let index = values.firstIndex(of: value) { value = values.remove(at: index) }
+        values.insert(value, at: 0)
+        if values.count > Self.limit { values.removeLast() }
+    }
+}
