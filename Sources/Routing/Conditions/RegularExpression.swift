@@ -149,3 +149,33 @@ package final class RegularExpression: @unchecked Sendable {
         return length > 0 ? String(decoding: text.prefix(Int(length)), as: UTF8.self) : "error \(code)"
     }
 }
+
+extension RegularExpression {
+    private struct Known {
+        /// By the bytes of their patterns.
+        var expressions: [[UInt8]: RegularExpression] = [:]
+        /// At this number those are forgotten that nobody uses any more.
+        var countMax = 0
+    }
+
+    private static let known = Mutex(Known())
+
+    /// The expression that matches whole values by a pattern; the same object as long as somebody uses it.
+    ///
+    /// A reload builds all routes anew, and compiling would take most of its time.
+    static func shared(_ pattern: String) throws -> RegularExpression {
+        let key = Array(pattern.utf8)
+        if let expression = self.known.withLock({ $0.expressions[key] }) { return expression }
+        let expression = try RegularExpression(pattern)
+        self.known.withLock { known in
+            if known.expressions.count >= known.countMax {
+                for key in Array(known.expressions.keys) where isKnownUniquelyReferenced(&known.expressions[key]) {
+                    known.expressions[key] = nil
+                }
+                known.countMax = 2 * known.expressions.count + 16
+            }
+            known.expressions[key] = expression
+        }
+        return expression
+    }
+}

@@ -65,7 +65,7 @@ struct CompiledRoute: Sendable {
             case nil: .any
             case .exact(let path): .exact(RequestPath.compared(path))
             case .prefix(let prefix): .prefix(RequestPath.comparedPrefix(prefix))
-            case .regex(let pattern): .regex(try RegularExpression(pattern))
+            case .regex(let pattern): .regex(try .shared(pattern))
             }
         self.methods = route.match.methods.map { Array($0.utf8) }
         self.values =
@@ -85,7 +85,7 @@ struct CompiledRoute: Sendable {
             switch value {
             case .exact(let text): .exact(Array(text.utf8))
             case .prefix(let text): .prefix(Array(text.utf8))
-            case .regex(let pattern): .regex(try RegularExpression(pattern))
+            case .regex(let pattern): .regex(try .shared(pattern))
             case .present(let wanted): .present(wanted)
             }
         return ValueCondition(place: place, test: test)

@@ -50,7 +50,7 @@ package final class RouteTemplates: Sendable {
         self.body = answer.flatMap { CompiledTemplate($0.body, for: TemplatePlace(contentType: $0.contentType)) }
         self.headers = answer?.headers.map { CompiledTemplate($0.value, for: TemplatePlace(field: $0.name)) } ?? []
         self.expression =
-            if case .regex(let pattern) = route.match.path { try? RegularExpression(pattern) } else { nil }
+            if case .regex(let pattern) = route.match.path { try? RegularExpression.shared(pattern) } else { nil }
         let texts = [self.host, self.path, self.body] + self.headers
         let all = texts.compactMap(\.self) + [self.requestFields, self.responseFields].flatMap { $0?.templates ?? [] }
         self.needsRequestID = self.query?.needsRequestID == true || all.contains { $0.needsRequestID }

@@ -154,4 +154,17 @@ import Testing
         }
         #expect(!found && budget.lookCount > 0 && budget.lookCount < 20)
     }
+
+    @Test func a_pattern_is_compiled_once_while_it_is_in_use_and_forgotten_afterwards() throws {
+        let kept = try RegularExpression.shared("/kept/.*")
+        weak let dropped = try RegularExpression.shared("/dropped/.*")
+        var number = 0
+        while dropped != nil, number < 100_000 {
+            _ = try RegularExpression.shared("/other/\(number)")
+            number += 1
+        }
+        #expect(try dropped == nil && RegularExpression.shared("/kept/.*") === kept)
+        // Swift takes these two texts for equal.
+        #expect(try RegularExpression.shared("\u{E9}") !== RegularExpression.shared("e\u{301}"))
+    }
 }
