@@ -69,15 +69,16 @@ extension ProxyServer {
         if awaitsChecks {
             await self.awaitFirstResults { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }
         }
-        let pools = try await self.controlLoop.submit {
+        let pools = supervisors.map(\.shared)
+        let snapshots = try await self.controlLoop.submit {
             for change in changes { self.cluster.change(change.supervisor, to: change.backends) }
             for supervisor in replaced { supervisor.stop() }
             self.cluster.setPools(supervisors)
-            return supervisors.map { (shared: $0.shared, snapshot: $0.snapshot) }
+            return new.snapshots
         }.get()
         for worker in self.workers {
             try await worker.eventLoop.submit {
-                worker.apply(pools)
+                worker.apply(pools, snapshots: snapshots)
                 worker.apply(plan.settings)
                 worker.certificatesChanged(of: renewed)
             }.get()

@@ -220,7 +220,7 @@ package final class ProxyServer: Sendable {
             worker.clients.slots = clients
             worker.spans.exporter = self.spans
             worker.meet(workers)
-            worker.apply(supervisors.map { ($0.shared, $0.snapshot) })
+            worker.apply(supervisors.map(\.shared), snapshots: supervisors.snapshots)
         }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))
         // Before anything runs: decisions that were kept hold from the moment they are read.

@@ -26,6 +26,7 @@ final class Worker: @unchecked Sendable {
     /// Buffers for the heads of answers, and for small bodies.
     var answerBuffers = BufferRing()
     private(set) var pools: [LoopPool] = []
+    private var poolsByShared: [ObjectIdentifier: LoopPool] = [:]
     private(set) var listeners: [LoopListener] = []
     /// Where exchanges that begin now are logged; nil for nowhere.
     private(set) var accessLog: LoopAccessLog?
@@ -120,24 +121,33 @@ final class Worker: @unchecked Sendable {
     /// Replaces the pools.
     ///
     /// A pool that is the same object goes on as it is; another of the same name takes over the counts and the waiting requests.
-    /// Exchanges finish on the pool they began on.
-    func apply(_ pools: [(shared: PoolShared, snapshot: PoolSnapshot)]) {
-        let old = Dictionary(uniqueKeysWithValues: self.pools.map { ($0.shared.settings.name, $0) })
-        self.pools = pools.map { shared, snapshot in
-            let previous = old[shared.settings.name]
-            if let previous, previous.shared === shared { return previous }
-            return LoopPool(worker: self, shared: shared, snapshot: snapshot, previous: previous)
+    /// Exchanges finish on the pool they began on. `snapshots`: Those of the pools that are new.
+    func apply(_ pools: [PoolShared], snapshots: [ObjectIdentifier: PoolSnapshot]) {
+        let present = Set(pools.lazy.map { ObjectIdentifier($0) })
+        var (old, new) = ([String: LoopPool](), [String: LoopPool]())
+        for key in self.poolsByShared.keys.filter({ !present.contains($0) }) {
+            if let pool = self.poolsByShared.removeValue(forKey: key) { old[pool.settings.name] = pool }
         }
-        let new = Dictionary(uniqueKeysWithValues: self.pools.map { ($0.shared.settings.name, $0) })
+        self.pools = pools.map { shared in
+            if let known = self.pool(of: shared) { return known }
+            let (key, name) = (ObjectIdentifier(shared), shared.settings.name)
+            guard let snapshot = snapshots[key] else { preconditionFailure("a new pool has no snapshot") }
+            let pool = LoopPool(worker: self, shared: shared, snapshot: snapshot, previous: old[name])
+            (self.poolsByShared[key], new[name]) = (pool, pool)
+            return pool
+        }
         // Routes refer to pools by index, so each listener keeps the order that its routes were made for.
-        for listener in self.listeners {
-            listener.pools = listener.pools.map { new[$0.shared.settings.name] ?? $0 }
+        for listener in self.listeners where !new.isEmpty {
+            listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
         }
-        for (name, pool) in old where new[name] !== pool { pool.retire(successor: new[name]) }
-        for pool in self.pools where old[pool.shared.settings.name] !== pool { pool.leaveDeadBackends() }
+        for (name, pool) in old { pool.retire(successor: new[name]) }
+        for pool in new.values { pool.leaveDeadBackends() }
         self.streams.apply(new)
         for listener in self.listeners { listener.streamCounters.keep(self.pools) }
     }
+
+    /// Nil for a pool that a reload has replaced.
+    private func pool(of shared: PoolShared) -> LoopPool? { self.poolsByShared[ObjectIdentifier(shared)] }
 
     func add(_ listener: LoopListener) {
         listener.pools = self.pools
@@ -184,19 +194,20 @@ final class Worker: @unchecked Sendable {
     /// Certificate files have changed: listeners check whom they trust, and pools stop using connections made with other files.
     func certificatesChanged(of pools: [BackendTLS]) {
         for listener in self.listeners { listener.renewTrust() }
+        guard !pools.isEmpty else { return }
         for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.renewConnections() }
     }
 
     /// A backend of a pool has another address: connections to the old one serve no more exchanges.
     func backendMoved(_ backend: BackendShared, of shared: PoolShared) {
         self.datagrams?.backendMoved(backend, now: self.now)
-        guard let pool = self.pools.first(where: { $0.shared === shared }) else { return }
+        guard let pool = self.pool(of: shared) else { return }
         for own in pool.usedBackends where own.shared === backend { pool.renewConnections(to: own) }
     }
 
     /// Closes connections to a backend that are kept without a request; returns how many there were.
     func closeKept(to backend: BackendShared, of shared: PoolShared) -> Int {
-        guard let pool = self.pools.first(where: { $0.shared === shared && !$0.settings.isHTTP2 }),
+        guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
             let own = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
         let count = own.idle.count + own.idleMirrors.count
@@ -206,18 +217,18 @@ final class Worker: @unchecked Sendable {
 
     /// Publishes a pool's new snapshot on this loop; a pool that a reload has replaced gets none.
     func publish(_ snapshot: PoolSnapshot, for shared: PoolShared) {
-        self.pools.first { $0.shared === shared }?.publish(snapshot)
+        self.pool(of: shared)?.publish(snapshot)
     }
 
     /// Lets requests that wait for a pool look for room.
     func offerRoom(in shared: PoolShared) {
-        self.pools.first { $0.shared === shared }?.offerRoom()
+        self.pool(of: shared)?.offerRoom()
     }
 
     /// Lets another loop offer free slots to its waiting requests.
     func wakeWaiting(_ shared: PoolShared, loop: Int) {
         let other = self.peers[loop]
-        other.eventLoop.execute { other.pools.first { $0.shared === shared }?.serveOrPassOn() }
+        other.eventLoop.execute { other.pool(of: shared)?.serveOrPassOn() }
     }
 
     /// Tells a source when the present turn of the event loop is over.

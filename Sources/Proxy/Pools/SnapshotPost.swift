@@ -38,3 +38,10 @@ final class SnapshotPost: @unchecked Sendable {
         }
     }
 }
+
+extension [PoolSupervisor] {
+    /// Their present snapshots, by what event loops share of each pool; to be read on the control loop.
+    var snapshots: [ObjectIdentifier: PoolSnapshot] {
+        Dictionary(uniqueKeysWithValues: self.lazy.map { (ObjectIdentifier($0.shared), $0.snapshot) })
+    }
+}
