@@ -13,7 +13,7 @@ package struct SupervisedBackend: Sendable {
     /// What event loops share of it.
     package let shared: BackendShared
     /// When it joined the pool while that was in use; nil for one that was there from the beginning.
-    private(set) var joinedAt: Duration?
+    @Boxed private(set) var joinedAt: Duration?
     /// What the checks of the cluster, or of this node alone, say; nil without a health check.
     @Boxed var verdict: ClusterVerdict?
     /// This node's own checks; nil while it makes none.
@@ -22,7 +22,7 @@ package struct SupervisedBackend: Sendable {
     /// Whether the last check reached it and had no answer in time, as under load.
     var isLate = false
     /// When it last passed a check of this node.
-    package var passedCheckAt: Duration?
+    @Boxed package var passedCheckAt: Duration?
     package var causes = DownCauses()
     package var overrides = BackendOverrides()
     var ejection = PassiveEjection()
@@ -40,11 +40,11 @@ package struct SupervisedBackend: Sendable {
     /// Whether it serves the sessions that it has although it takes no new work.
     package var keepsSessions = false
     /// When a drain ends the sessions and streams that are left, in milliseconds since 1970; nil for never.
-    package var sessionsEnd: UInt64?
+    @Boxed package var sessionsEnd: UInt64?
     /// Whether streams that it has are to end.
     var endsStreams = false
     /// Since when it has been up; nil in a pool without a slow start.
-    var rampStart: Duration?
+    @Boxed var rampStart: Duration?
 
     /// What holds for all backends of a pool.
     struct Rules {

@@ -5,12 +5,14 @@
 struct RetryBudget {
     /// Seconds that count, the one that is under way included.
     static let window = 10
+    /// Budgets share it until they count something.
+    private static let nothing = [UInt64](repeating: 0, count: Self.window)
 
     private let percent: UInt64?
     private let minimum: UInt64
     /// Requests by second, modulo the window.
-    private var requests = [UInt64](repeating: 0, count: Self.window)
-    private var retries = [UInt64](repeating: 0, count: Self.window)
+    private var requests = Self.nothing
+    private var retries = Self.nothing
     /// The last second that was seen.
     private var second: UInt64 = 0
 
