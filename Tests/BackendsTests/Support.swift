@@ -20,12 +20,14 @@ extension Sample {
     /// The supervisor of a clustered pool with these keys, in the form of one line, on an event loop that runs when a test says so.
     static func supervisor(
         _ keys: String,
+        origin: String? = nil,
         previous: PoolSupervisor? = nil,
         eventLoop: EmbeddedEventLoop = EmbeddedEventLoop(),
         publish: @escaping (PoolSnapshot) -> Void = { _ in }
     ) throws -> PoolSupervisor {
         let yaml = "{listeners: {web: {address: \"127.0.0.1:0\", pool: main}}, pools: {main: {\(keys)}}}"
-        let pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
+        var pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
+        pool.origin = origin
         return PoolSupervisor(
             shared: PoolShared(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
             surroundings: PoolSurroundings(nodeName: "own", zone: nil, isClustered: true),

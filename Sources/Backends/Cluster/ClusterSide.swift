@@ -207,9 +207,7 @@ package final class ClusterSide: @unchecked Sendable {
         if isWhole { self.heardSince[member] = time }
         for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
             let report = WaterFilling.Report(counts: counts[pool] ?? [], arrivalRate: rates[pool])
-            if report.arrivalRate ?? 0 > 0 || report.counts.contains(where: { $0.inFlight > 0 }) {
-                self.reported.wake(pool)
-            }
+            if report.hasWork { self.reported.wake(pool) }
             self.supervisors[pool].receive(report, from: member.name, at: time)
         }
     }

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Balancing
 package import EventLoops
 package import HTTPWire
 package import Routing
@@ -84,5 +85,19 @@ package struct PoolSettings: Sendable {
 extension ProxyHeader.Version {
     init(_ version: Pool.SendProxy) {
         self = version == .v1 ? .v1 : .v2
+    }
+}
+
+extension BalancingAlgorithm {
+    init(_ algorithm: Pool.Algorithm) {
+        self =
+            switch algorithm {
+            case .roundRobin: .roundRobin
+            case .leastConnections: .leastConnections
+            case .random: .random
+            case .ipHash: .ipHash
+            case .consistentHash: .consistentHash
+            case .maglev: .maglev
+            }
     }
 }

@@ -56,7 +56,7 @@ extension PoolSupervisor {
 
     /// Lets picks among these backends use the cluster's counts, if the pool is shared.
     func coordinate(_ backends: [PickTable.Backend], now: Duration) {
-        guard self.roster.isCoordinated else {
+        guard self.roster.isCoordinated, !self.isDormant else {
             self.formerCoordinator = nil
             return
         }
@@ -81,6 +81,7 @@ extension PoolSupervisor {
             counts[count.backend] = count.inFlight
         }
         self.othersInFlight[member] = counts
+        if self.isUnused, report.hasWork { self.beginUse() }
         self.shareLimit()
         if self.coordinator?.receive(report, from: member, now: time) == true { self.loops.offerRoom() }
     }
@@ -99,6 +100,8 @@ extension PoolSupervisor {
 
     /// What this node has in flight now, for the others.
     func publishLoad(at time: Duration) -> WaterFilling.Report {
+        self.lookForFirstWork()
+        guard !self.isDormant else { return WaterFilling.Report(counts: []) }
         self.publishLimit()
         self.coordinator?.beginTurn(WallClock.milliseconds / 100)
         if let published = self.coordinator?.publish(now: time) {
@@ -114,13 +117,14 @@ extension PoolSupervisor {
 
     /// Brings the shares of new work up to date; returns whether there is any.
     func refresh(at time: Duration) -> Bool {
+        self.lookForFirstWork()
         if self.coordinator?.refresh(now: time) == true { self.loops.offerRoom() }
         return self.coordinator?.isIdle == false
     }
 
     /// Looks at how exchanges ended since the last time, 250 ms ago.
     func reviewOutcomes() {
-        guard self.roster.isCoordinated else { return }
+        guard self.roster.isCoordinated, !self.isDormant else { return }
         var isChanged = false
         for index in self.backends.indices where self.backends[index].reviewOutcomes() { isChanged = true }
         if isChanged { self.update() }
@@ -133,6 +137,39 @@ extension PoolSupervisor {
     package func inFlightElsewhere(_ backend: Int) -> Int {
         self.othersInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }
     }
+}
+
+// MARK: Pools that never had work
+
+extension PoolSupervisor {
+    /// Whether it has no coordinator and reports nothing to members, which take that for nothing in flight.
+    ///
+    /// Of thousands of Ingresses many never get a request. Limits have to be shared from the first request on.
+    var isDormant: Bool { self.isUnused && !self.roster.hasLimits }
+
+    private func lookForFirstWork() {
+        guard self.isUnused else { return }
+        if self.roster.backends.contains(where: { $0.load.inFlight > 0 || $0.load.totals.ended > 0 }) {
+            self.beginUse()
+        }
+    }
+
+    private func beginUse() {
+        let wasDormant = self.isDormant
+        self.isUnused = false
+        guard wasDormant, self.roster.isCoordinated else { return }
+        self.update()
+        // The coordinator goes by this node's own counts until it has a report, which may take seconds for a quiet pool.
+        for (member, counts) in self.othersInFlight {
+            let known = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
+            self.receive(WaterFilling.Report(counts: known), from: member, at: self.now())
+        }
+    }
+}
+
+extension WaterFilling.Report {
+    /// Whether requests come, or are in flight.
+    var hasWork: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
 }
 
 // MARK: The pool's own `max_connections`

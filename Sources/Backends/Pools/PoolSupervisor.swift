@@ -53,7 +53,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     var members: [WaterFilling.Member] = []
     /// What others have in flight, by member and backend.
     var othersInFlight: [String: [Int]] = [:]
-    var coordinator: PoolCoordinator?
+    @Boxed var coordinator: PoolCoordinator?
+    /// Whether it is a pool from outside of the file for which no member has had work yet; see ``isDormant``.
+    var isUnused: Bool
     /// The coordinator of the list before, with the indices that the present backends had there, until there is a new one.
     @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?
     /// This node's part of the pool's own `max_connections`.
@@ -94,6 +96,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             ),
             joinedAt: previous == nil ? nil : now
         )
+        self.isUnused = shared.pool.origin != nil && previous?.isUnused != false
         self.checkingMembers = previous?.checkingMembers ?? [surroundings.nodeName]
         self.table = PickTable(
             algorithm: BalancingAlgorithm(shared.pool.algorithm),
@@ -380,19 +383,5 @@ package final class PoolSupervisor: @unchecked Sendable {
         metadata["pool"] = "\(self.shared.settings.name)"
         metadata["backend"] = "\(self.backends[backend].shared.name)"
         self.logger.notice(message, metadata: metadata)
-    }
-}
-
-extension BalancingAlgorithm {
-    fileprivate init(_ algorithm: Pool.Algorithm) {
-        self =
-            switch algorithm {
-            case .roundRobin: .roundRobin
-            case .leastConnections: .leastConnections
-            case .random: .random
-            case .ipHash: .ipHash
-            case .consistentHash: .consistentHash
-            case .maglev: .maglev
-            }
     }
 }

@@ -179,4 +179,30 @@ import Testing
         // Half of what is left.
         #expect((0..<200).prefix { _ in slots.acquire() }.count == 31)
     }
+
+    private func poolOfIngress(_ keys: String = "", previous: PoolSupervisor? = nil) throws -> PoolSupervisor {
+        let keys = "algorithm: least_connections, backends: ['127.0.0.1:1', '127.0.0.1:2'], \(keys)"
+        return try Sample.supervisor(keys, origin: "ingress shop/a", previous: previous)
+    }
+
+    @Test func a_pool_of_an_ingress_reports_nothing_until_its_first_request() throws {
+        let supervisor = try self.poolOfIngress()
+        let side = self.side(of: supervisor, among: try self.members("own", "other"))
+        supervisor.receive(.init(counts: []), from: "other", at: supervisor.now())
+        #expect(side.load(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
+        _ = self.picks(supervisor, 3)
+        #expect(side.load(at: supervisor.now()).inFlight == 3)
+        // The other member's last report counts at once, and a reload does not make the pool an unused one again.
+        #expect(supervisor.coordinator?.policy.isCoordinated == true)
+        #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).coordinator != nil)
+    }
+
+    @Test func such_a_pool_goes_by_the_work_of_others_from_their_first_report_on() throws {
+        let supervisor = try self.poolOfIngress()
+        supervisor.apply(try self.members("own", "other"))
+        self.tell(supervisor, [50, 0], from: "other")
+        _ = supervisor.refresh(at: supervisor.now())
+        #expect(self.picks(supervisor, 5) == [0, 5])
+        #expect(try self.poolOfIngress("max_connections: 5").coordinator != nil)
+    }
 }
