@@ -13,14 +13,20 @@ final class Observer: Service {
     /// How old numbers may be that are sent to somebody who watches, by what it costs to read them: thousands of backends would
     /// keep a good part of a processor busy each second.
     static func ageMax(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
+    /// How long somebody counts as watching after a question.
+    private static let watchTime = Duration.seconds(30)
     /// Milliseconds of a step of the history.
     private static let step = UInt64(History.stepSeconds) * 1_000
 
     private struct State {
         var readings = Readings()
         var history = History()
-        /// With the present rates as its traffic.
-        var report = NodeReport()
+        /// With the present rates as its traffic; nil while nobody watches.
+        var report: NodeReport?
+        /// What a member gets at its first question meanwhile: packed, and without the backends of pools that never had a request.
+        var packed: [UInt8] = []
+        /// Until when somebody counts as watching.
+        var watchedUntil = Duration.zero
         /// The reading of the counters that is under way; all who ask meanwhile wait for it.
         var look: Task<Void, Never>?
         /// How long the last one took.
@@ -60,7 +66,9 @@ final class Observer: Service {
 
     /// This node's report, at most a second old where it has few backends.
     func report() async -> NodeReport {
-        if self.isStale { await self.look() }
+        if self.noteWatcher() { await self.look() }
+        // That look may have begun while nobody watched.
+        if self.state.withLockedValue({ $0.report == nil }) { await self.look() }
         return self.present
     }
 
@@ -79,7 +87,7 @@ final class Observer: Service {
         guard let question = Packer.value(MemberQuestion.self, in: question) else { return nil }
         switch question.content {
         case .numbers:
-            if self.isStale { Task { await self.look() } }
+            if self.noteWatcher() { Task { await self.look() } }
             return Packer.bytes(self.present)
         case .courses:
             let backend = question.backend.map { TallySubject(.backend, question.pool ?? "", $0) }
@@ -90,14 +98,18 @@ final class Observer: Service {
         }
     }
 
-    private var isStale: Bool {
+    /// Notes that somebody has asked for the report; returns whether it has to be read anew.
+    private func noteWatcher() -> Bool {
         self.state.withLockedValue { state in
-            state.readings.last.map { Self.now - $0.time > Self.ageMax(cost: state.cost) } ?? true
+            state.watchedUntil = Self.now + Self.watchTime
+            guard state.report != nil, let last = state.readings.last else { return true }
+            return Self.now - last.time > Self.ageMax(cost: state.cost)
         }
     }
 
     private var present: NodeReport {
-        var report = self.state.withLockedValue { $0.report }
+        let (whole, packed) = self.state.withLockedValue { ($0.report, $0.packed) }
+        var report = whole ?? Packer.value(NodeReport.self, in: packed) ?? NodeReport()
         report.faults = self.faults.withLockedValue { $0 }
         report.messages = NodeLog.shared.recent.all.map { message in
             LoggedMessage(time: message.time, level: message.level.rawValue, text: message.text)
@@ -117,10 +129,11 @@ final class Observer: Service {
 
     private func lookAlone() async {
         let start = Self.now
-        var (report, time) = (await self.proxy.report(), Self.now)
+        let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
+        var (report, time) = (await self.proxy.report(isWhole: isWatched), Self.now)
         self.state.withLockedValue { state in
             state.readings.add(&report, at: time)
-            state.report = report
+            (state.report, state.packed) = isWatched ? (report, []) : (nil, Packer.bytes(report))
             state.look = nil
             state.cost = Self.now - start
         }

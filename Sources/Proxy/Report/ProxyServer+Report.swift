@@ -46,6 +46,7 @@ extension ProxyServer {
 
         /// Counts backends as former ones that are in none of these lists any more, though an event loop still has them.
         mutating func part(except rosters: [PoolRoster]) {
+            guard !self.backends.isEmpty else { return }
             let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
             for (key, sum) in self.backends where !present.contains(key) {
                 self.former[sum.pool, default: BackendCounts()].add(sum.counts)
@@ -132,13 +133,13 @@ extension ProxyServer {
         let warmth: [Double]
         let leaving: [LeavingBackend]
 
-        init(_ supervisor: PoolSupervisor) {
+        init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
             self.roster = supervisor.roster
-            self.backends = supervisor.backends
+            self.backends = withBackends ? supervisor.backends : []
             self.formerChecks = supervisor.formerChecks
-            self.elsewhere = supervisor.roster.backends.indices.map(supervisor.inFlightElsewhere)
+            self.elsewhere = self.backends.indices.map(supervisor.inFlightElsewhere)
             let now = supervisor.now()
-            self.warmth = supervisor.roster.backends.indices.map { supervisor.warmth($0, now: now) }
+            self.warmth = self.backends.indices.map { supervisor.warmth($0, now: now) }
             self.leaving = supervisor.leaving.filter { $0.shared.load.inFlight > 0 }
         }
     }
@@ -146,13 +147,23 @@ extension ProxyServer {
     /// What the data plane is and has done, with all traffic as counts since the start.
     ///
     /// The log's messages, the lists that backends come from, and whether the node is ready are still missing.
-    package func report() async -> NodeReport {
+    /// `isWhole`: Whether it has the backends of pools from outside of the file that have neither checks nor had a request; there may be
+    /// tens of thousands of these.
+    package func report(isWhole: Bool = true) async -> NodeReport {
         var counts = await self.counts(of: nil)
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
         }
+        let used = Set(counts.backends.values.map(\.pool))
+        let gathered = self.controlLoop.submit {
+            supervisors.map { supervisor in
+                let pool = supervisor.shared.pool
+                let isWanted = isWhole || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
+                return Supervision(supervisor, withBackends: isWanted)
+            }
+        }
         // The control loop runs until the node has ended.
-        let supervisions = (try? await self.controlLoop.submit { supervisors.map { Supervision($0) } }.get()) ?? []
+        let supervisions = (try? await gathered.get()) ?? []
         counts.part(except: supervisions.map(\.roster))
         var report = NodeReport()
         report.pools = zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
@@ -261,7 +272,7 @@ extension ProxyServer {
         let (roster, now) = (supervision.roster, WallClock.milliseconds)
         // The time of day at which the monotonic clock was 0.
         let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
-        let present = roster.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
+        let present = supervision.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
             var backend = BackendReport(roster.configured[index], roster.backends[index])
             let sum = counts.backends[ObjectIdentifier(roster.backends[index])]
             let known = supervision.backends[index]
