@@ -38,9 +38,19 @@ struct ServiceObject: APIObject {
         return name.hasSuffix(".") ? String(name.dropLast()) : name
     }
 
-    func port(_ wanted: Ingress.Port) -> NamedPort? {
-        spec.ports?.first { $0.isTCP && (wanted.name == nil ? $0.port == wanted.number : $0.name == wanted.name) }
+    /// All that the translation of an Ingress keeps of it.
+    struct Offer: Equatable, Sendable {
+        var externalHost: String?
+        var ports: [NamedPort]
+
+        func port(_ wanted: Ingress.Port) -> NamedPort? {
+            ports.first { $0.isTCP && (wanted.name == nil ? $0.port == wanted.number : $0.name == wanted.name) }
+        }
     }
+
+    var offer: Offer { Offer(externalHost: externalHost, ports: spec.ports ?? []) }
+
+    func port(_ wanted: Ingress.Port) -> NamedPort? { offer.port(wanted) }
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changedServices.insert(key) }
@@ -127,7 +137,7 @@ struct Secret: APIObject {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
         data = try fields.decodeIfPresent([String: String].self, forKey: .data)?.filter { key, value in
-            if ["tls.crt", "tls.key", "auth"].contains(key) { return true }
+            if ["tls.crt", "tls.key", "ca.crt", "auth"].contains(key) { return true }
             guard value.utf8.count <= 256, let bytes = Base64.decode(Array(value.utf8)) else { return false }
             return bytes.starts(with: "$".utf8) || bytes.starts(with: "{SHA}".utf8)
         }

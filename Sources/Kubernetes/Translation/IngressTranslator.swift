@@ -127,11 +127,11 @@ extension KubernetesSource {
 extension IngressSurroundings {
     /// Finds the Services and Secrets that the Ingress refers to, in its own namespace alone.
     fileprivate mutating func lookUp(in objects: KnownObjects) {
-        var (services, secrets) = ([String: ServiceObject](), [String: Secret]())
+        var (services, secrets) = ([String: ServiceObject.Offer](), [String: Secret]())
         let own = [served.ingress.spec.defaultBackend].compactMap(\.self)
         for backend in own + ([served] + canaries).flatMap({ $0.paths.map(\.backend) }) {
             guard let name = backend.service?.name else { continue }
-            services[name] = objects.services["\(served.namespace)/\(name)"]
+            services[name] = objects.services["\(served.namespace)/\(name)"]?.offer
         }
         for name in served.secrets {
             secrets[name] =

@@ -2,8 +2,8 @@ import ApusConfiguration
 import Base
 import Import
 
-/// An Ingress of the class that is served, with what others need to know of it.
-struct ServedIngress: Equatable, Sendable {
+/// An Ingress of the class that is served, with what others need to know of it; an object, since each translation sorts all.
+final class ServedIngress: Equatable, Sendable {
     /// One path of one host.
     struct Path: Equatable {
         enum Kind: Equatable {
@@ -57,7 +57,7 @@ struct ServedIngress: Equatable, Sendable {
         created = ingress.metadata.created
         let annotations = IngressAnnotations(ingress.metadata.annotations ?? [:], of: "", defaults: [:])
         let rules = ingress.spec.rules ?? []
-        paths = rules.flatMap { rule in
+        let paths = rules.flatMap { rule in
             (rule.http?.paths ?? []).map { path in
                 let kind: Path.Kind =
                     path.pathType == "Exact" ? .exact : path.pathType == "Prefix" ? .prefix : .beginning
@@ -65,6 +65,7 @@ struct ServedIngress: Equatable, Sendable {
                 return Path(host: rule.host ?? "", text: text, kind: kind, backend: path.backend)
             }
         }
+        self.paths = paths
         var seen: Set<String> = []
         hosts = (rules.isEmpty ? [""] : rules.map { $0.host ?? "" }).filter { seen.insert($0).inserted }
         aliases = annotations.list("server-alias").flatMap { $0.split(separator: " ") }.map { $0.lowercased() }
@@ -76,9 +77,12 @@ struct ServedIngress: Equatable, Sendable {
             annotations.truth("use-regex") == true || target != nil && paths.contains { $0.text != target }
         let isGuarded = annotations["server-snippet"].map { NginxFragment.snippet($0)?.restrictsAccess ?? true }
         closesHosts = isGuarded == true || Self.needsClientCertificates(annotations)
-        secrets = (ingress.spec.tls ?? []).compactMap(\.secretName) + [annotations["auth-secret"]].compactMap(\.self)
+        let named = ["auth-secret", "proxy-ssl-secret"].compactMap { annotations[$0] }
+        secrets = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
         authURL = annotations["auth-url"]
     }
+
+    static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
@@ -123,7 +127,7 @@ struct IngressSurroundings: Equatable, Sendable {
     /// Of a canary: whether another Ingress of its namespace has one of its paths.
     var hasMain = false
     /// By name, what it refers to in its namespace; nil where that is not known, as for a file.
-    var services: [String: ServiceObject]?
+    var services: [String: ServiceObject.Offer]?
     var secrets: [String: Secret]?
     /// The Service that another Ingress has for the URL of its authentication, where Apus serves that itself.
     var authService: ServicePort?
