@@ -26,6 +26,8 @@ package enum ConfiguredFile: Sendable, Hashable {
     case passwordHash(String)
     /// A certificate with its key that an object outside of the file has.
     case suppliedCertificate(SuppliedCertificate)
+    /// Authorities and a certificate for backends that such an object has.
+    case suppliedTrust(SuppliedTrust)
     /// The file of an error page.
     case page(String)
     /// A folder whose files are served.
@@ -41,7 +43,7 @@ package enum ConfiguredFile: Sendable, Hashable {
             .backends(let path), .users(let path), .tokenKeys(let path), .page(let path), .folder(let path),
             .map(let path, _, _), .addresses(let path):
             path
-        case .passwordHash, .suppliedCertificate: nil
+        case .passwordHash, .suppliedCertificate, .suppliedTrust: nil
         }
     }
 }

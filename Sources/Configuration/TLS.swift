@@ -123,6 +123,8 @@ extension Pool {
         package var asksForHosts = false
         /// What this node shows to backends; nil, the default, for nothing.
         package var certificate: CertificateFiles?
+        /// What an object outside of the file brings in place of those files; nil for nothing.
+        package var supplied: SuppliedTrust?
         /// Default 1.2.
         package var minimum: TLSMinimum
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/intermediate``.

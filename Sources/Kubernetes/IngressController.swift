@@ -44,7 +44,7 @@ package final class IngressController: Sendable {
     }
 
     private struct State {
-        /// By the key of a Service, its ports that pools need.
+        /// By the key of a Service, the ports that pools need and that depend on it.
         var ports: [String: Set<ServicePort>] = [:]
         /// Keys of the Ingresses that are served; nil until all objects are in force for the first time.
         var served: [String]?
@@ -172,12 +172,14 @@ package final class IngressController: Sendable {
             var lists: [String: [ListedBackend]?] = [:]
             let objects = store.objects
             for port in ports where state.ports[port.service]?.contains(port) != true {
-                state.ports[port.service, default: []].insert(port)
+                for service in port.services { state.ports[service, default: []].insert(port) }
                 lists[port.name] = port.backends(in: objects, by: source)
             }
             for port in forgettingOthers ? state.ports.values.joined().filter({ !ports.contains($0) }) : [] {
-                state.ports[port.service]?.remove(port)
-                if state.ports[port.service]?.isEmpty == true { state.ports[port.service] = nil }
+                for service in port.services {
+                    state.ports[service]?.remove(port)
+                    if state.ports[service]?.isEmpty == true { state.ports[service] = nil }
+                }
                 lists[port.name] = .some(nil)
             }
             if !lists.isEmpty { node.supply(lists) }

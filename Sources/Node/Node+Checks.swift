@@ -31,7 +31,7 @@ extension Node {
         case .folder(let path): ServedFolder.problems(of: path)
         case .map(let path, let kind, let ignoresCase):
             MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
-        case .certificate, .key, .authorities, .revocations, .suppliedCertificate:
+        case .certificate, .key, .authorities, .revocations, .suppliedCertificate, .suppliedTrust:
             TLSFileCheck.problems(of: file, isStrict: isStrict)
         }
     }

@@ -10,6 +10,7 @@ struct AnnotationTests {
         var world = try World(keys)
         try world.ingress("shop/a", annotations)
         try world.secret("shop/users", ["auth": "# staff\r\nalice:{SHA}x\r\n\r\n"])
+        try world.secret("shop/backends", ["ca.crt": "authority", "tls.crt": "chain", "tls.key": "key"])
         return world.join()
     }
 
@@ -50,6 +51,16 @@ struct AnnotationTests {
             "session-cookie-domain": ".a.test", "session-cookie-samesite": "None", "session-cookie-secure": "true",
             "session-cookie-max-age": "172800", "session-cookie-expires": "172800",
         ],
+        [
+            "backend-protocol": "HTTPS", "proxy-ssl-secret": "shop/backends", "proxy-ssl-verify": "on",
+            "proxy-ssl-verify-depth": "2", "proxy-ssl-protocols": "TLSv1.3", "default-backend": "sorry",
+            "enable-opentelemetry": "false",
+        ],
+        [
+            "custom-http-errors": "404, 503", "disable-proxy-intercept-errors": "false", "global-rate-limit": "7",
+            "global-rate-limit-window": "1m", "global-rate-limit-key": "$remote_addr$http_x_api_key",
+            "global-rate-limit-ignored-cidrs": "10.0.0.0/8",
+        ],
     ]
 
     @Test("what is applied becomes keys that the configuration takes without a word", arguments: samples)
@@ -88,6 +99,9 @@ struct AnnotationTests {
             ["server-snippet": "access_by_lua_block { ngx.exit(403) }"], ["enable-modsecurity": "true"],
             ["configuration-snippet": String(repeating: "a {", count: 5_000)], ["ssl-passthrough": "true"],
             ["rewrite-target": "/$unknown"], ["rewrite-target": "/${header:x}"], ["proxy-ssl-verify": "on"],
+            ["backend-protocol": "HTTPS", "proxy-ssl-verify": "on"],
+            ["backend-protocol": "HTTPS", "proxy-ssl-secret": "missing"],
+            ["backend-protocol": "HTTPS", "proxy-ssl-secret": "other/backends"],
         ]
     )
     func closing(_ annotations: [String: String]) throws {
@@ -100,7 +114,9 @@ struct AnnotationTests {
         "what has no effect is named, and the rest is served",
         arguments: [
             ("rate-limit", "10", "nobody is limited"), ("proxy-read-timeout", "60s", "without a unit"),
-            ("proxy-body-size", "8 MB", "a size such as 8m"), ("custom-http-errors", "404", "has no effect"),
+            ("proxy-body-size", "8 MB", "a size such as 8m"), ("custom-http-errors", "302", "400 to 599"),
+            ("enable-access-log", "false", "has no effect"), ("enable-access-log", "true", nil),
+            ("mirror-request-body", "off", "has no effect"), ("global-rate-limit", "10", "limits nobody"),
             ("ssl-redirect", "no", nil), ("enable-modsecurity", "false", nil), ("proxy-buffer-size", "8k", nil),
             ("configuration-snippet", "add_header X-A '${map:a}';", "no effect with add_header"),
             ("mirror-target", "http://copy.other.svc$request_uri", "is ignored"),
@@ -155,5 +171,37 @@ struct AnnotationTests {
                 if case .pool = route.target { Issue.record("\(annotations) open a route") }
             }
         }
+    }
+
+    @Test("backends are verified by the authority of a Secret, and shown its certificate")
+    func backendTrust() throws {
+        let outcome = try outcome(Self.samples[9])
+        let tls = try #require(outcome.whole.pools.first?.tls)
+        #expect(tls.verifies && tls.depth == 2 && tls.minimum == .version13)
+        #expect(tls.supplied?.authorities == Array("authority".utf8))
+        #expect(tls.supplied?.certificate?.key == Array("key".utf8))
+        #expect(outcome.ports == ["shop/web:80 or shop/sorry"] && outcome.routes.map(\.isTraced) == [false])
+    }
+
+    @Test("custom-http-errors and global-rate-limit")
+    func errorsAndGlobalLimit() throws {
+        let route = try #require(try outcome(Self.samples[10]).routes.first)
+        #expect(route.answers.intercepted == [404...404, 503...503])
+        let limit = try #require(route.rateLimit)
+        #expect(limit.requests == 7 && limit.period == .seconds(60) && limit.key != nil && limit.except.count == 1)
+    }
+
+    @Test("Ingresses with the same annotations share the options of their routes and pools, until one changes")
+    func sharedOptions() throws {
+        var world = try World()
+        try world.ingress("shop/a", host: "a.test")
+        _ = world.join()
+        try world.ingress("shop/b", host: "b.test")
+        let outcome = world.join()
+        var (routes, pools) = (outcome.routes, outcome.whole.pools)
+        #expect(routes[0].options.identity == routes[1].options.identity)
+        #expect(pools[0].options.identity == pools[1].options.identity)
+        (routes[0].isTraced, pools[0].keepalive) = (false, 1)
+        #expect(routes.map(\.isTraced) == [false, true] && pools.map(\.keepalive) == [1, 32])
     }
 }

@@ -1,8 +1,9 @@
 """Ingresses with annotations of ingress-nginx, and what its documentation says of each."""
 
 import collections
+import ssl
 
-from stage import CORE, Pod, encoded, run, until
+from stage import CORE, INGRESSES, Pod, encoded, run, until
 
 
 def certificate(plane, name, host):
@@ -150,6 +151,45 @@ def check_choices(get, pods, expect):
     expect("a wildcard has one label, and no paths of a host with rules", statuses == [200, 404, 404], statuses)
 
 
+def check_backends(plane, get, expect):
+    """Backends that are verified, and those that stand in for a Service without any."""
+    own, server = certificate(plane, "client", "client"), certificate(plane, "verified", "verified.test")
+    plane.service("shop", "verified")
+    context = Pod(plane, "shop", "verified", certificate=server).socket.context
+    context.load_verify_locations(own[0])
+    context.verify_mode = ssl.CERT_REQUIRED
+    pair = {"tls.crt": own[0].read_text(), "tls.key": own[1].read_text()}
+    secrets = {
+        "trusted": (200, {"ca.crt": server[0].read_text(), **pair}),
+        "stranger": (502, {"ca.crt": own[0].read_text(), **pair}),
+        "anonymous": (502, {"ca.crt": server[0].read_text()}),
+        "broken": (503, {"ca.crt": "no certificate", **pair}),
+    }
+    for name, (_, data) in secrets.items():
+        plane.secret("shop", name, data)
+        annotations = {"backend-protocol": "HTTPS", "proxy-ssl-secret": f"shop/{name}", "proxy-ssl-verify": "on", "proxy-ssl-name": "verified.test"}
+        plane.ingress("shop", name, f"{name}.shop.test", [("/", "verified")], annotations)
+    plane.service("shop", "empty")
+    plane.ingress("shop", "fallback", "fallback.shop.test", [("/", "empty")], {"default-backend": "next"})
+    for name, (status, _) in secrets.items():
+        expect(f"proxy-ssl-secret: {name} gets {status}", until(lambda: get(name).status == status), get(name))
+    expect("default-backend serves while a Service has no endpoints", until(lambda: "-next-" in get("fallback").echo["pod"]))
+    Pod(plane, "shop", "empty")
+    expect("  and no longer", until(lambda: "-empty-" in get("fallback").echo["pod"]))
+
+
+def check_issuing(plane, get, expect):
+    """Does what cert-manager does for an order by HTTP-01."""
+    host, path = "issued.shop.test", "/.well-known/acme-challenge/token"
+    plane.ingress("shop", "issued", host, annotations={"rewrite-target": "/app"}, tls=[{"hosts": [host], "secretName": "issued"}])
+    plane.ingress("shop", "cm-acme-http-solver", host, [(path, "api", "Exact")], {"whitelist-source-range": "0.0.0.0/0,::/0"})
+    expect("a solver's Ingress gets its challenge unchanged", until(lambda: get("issued", path).echo["path"] == path), get("issued", path))
+    chain = tls_secret(plane, "shop", "issued", host)
+    plane.ask("DELETE", f"{INGRESSES.format('shop')}/cm-acme-http-solver")
+    expect("  and then the certificate is shown", until(lambda: get("issued", secure=True).certificate == chain))
+    expect("  and the solver is gone", until(lambda: get("issued", path).status == 308))
+
+
 def check(plane, pods, chain, expect):
     def get(name, *arguments, **options):
         return pods[0].get(f"{name}.shop.test", *arguments, **options)
@@ -159,3 +199,5 @@ def check(plane, pods, chain, expect):
     check_messages(plane, get, expect)
     check_access(get, pods, expect)
     check_choices(get, pods, expect)
+    check_backends(plane, get, expect)
+    check_issuing(plane, get, expect)

@@ -131,8 +131,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
 
     package func expiryNotices(at now: Int) -> [String] {
         let present = self.present.withLockedValue { $0 }
+        let place = self.configured.authorities ?? self.configured.supplied?.name
         return (present.identity.map { ExpiryNotice.texts($0.files.certificate, $0.chain, at: now) } ?? [])
-            + ExpiryNotice.texts(self.configured.authorities ?? "", present.authorities ?? [], at: now)
+            + ExpiryNotice.texts(place ?? "", present.authorities ?? [], at: now)
     }
 
     /// A connection to a backend has ended, which had accepted it: the log has why where that was for its TLS.
@@ -165,8 +166,10 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     }
 
     private static func load(_ configured: Pool.TLS, previous: Snapshot?) throws -> Snapshot {
-        let identity = try configured.certificate.map { try Identity($0) }
-        let authorities = try configured.authorities.map { try Identity.chain(of: $0) }
+        // What is supplied changes only with the settings.
+        if configured.supplied != nil, let previous { return previous }
+        let identity = try configured.certificate.map { try Identity($0) } ?? configured.supplied?.identity
+        let authorities = try configured.authorities.map { try Identity.chain(of: $0) } ?? configured.supplied?.anchors
         let isSame =
             switch (previous?.identity, identity) {
             case (nil, nil): true
@@ -258,7 +261,7 @@ extension Pool.TLS {
     }
 
     /// Whether certificates of the system's authorities are trusted.
-    fileprivate var usesSystem: Bool { self.verifies && self.authorities == nil }
+    fileprivate var usesSystem: Bool { self.verifies && self.authorities == nil && self.supplied?.authorities == nil }
 
     /// All files that it names, and the system's where it names no authorities.
     fileprivate var files: [String] {

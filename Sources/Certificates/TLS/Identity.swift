@@ -127,3 +127,27 @@ extension NIOSSLCertificate {
         return self.subjectName.filter { $0.type == .commonName }.suffix(1).map { $0.value.lowercased() }
     }
 }
+
+extension SuppliedTrust {
+    /// What backends are shown; nil for nothing.
+    var identity: Identity? {
+        get throws(TLSFault) {
+            guard let certificate = self.certificate else { return nil }
+            guard let identity = Identity(certificate) else {
+                throw TLSFault(self.name, "needs a certificate in PEM, and the key that belongs to it; correct it")
+            }
+            return identity
+        }
+    }
+
+    /// The certificates of its authorities; nil where it has none.
+    var anchors: [NIOSSLCertificate]? {
+        get throws(TLSFault) {
+            guard let text = self.authorities else { return nil }
+            guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
+                throw TLSFault(self.name, "has no certificate of an authority in PEM; correct it")
+            }
+            return all
+        }
+    }
+}

@@ -26,6 +26,9 @@ package enum TLSFileCheck {
                 return try RevocationLists.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
                 return self.problems(of: supplied, now: now)
+            case .suppliedTrust(let supplied):
+                _ = try (supplied.identity, supplied.anchors)
+                return []
             case .addresses, .sharedKeys, .clusterKeys, .adminTokens, .accountKey, .backends, .page, .users, .tokenKeys,
                 .passwordHash, .folder, .map:
                 return []

@@ -11,6 +11,8 @@ package struct ConfigurationPart: Sendable, Equatable {
     /// By the name of a pool that has no `backends`, the list that the source supplies for it.
     package var lists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
+    /// By the name of a pool that has `tls`, what its backends are verified by and are shown.
+    package var backendTrust: [String: SuppliedTrust] = [:]
     /// The hosts that certificates are ordered for, by a listener with `tls: auto`; nil for all that its routes name.
     package var orderedHosts: [String]?
     /// By an expression that was made of a path, that path: it says whose the route is, and how early it comes.
@@ -93,4 +95,18 @@ package struct SuppliedCertificate: Sendable, Hashable {
     package init(name: String, chain: [UInt8], key: [UInt8], hosts: [String]) {
         (self.name, self.chain, self.key, self.hosts) = (name, chain, key, hosts)
     }
+}
+
+/// What an object outside of the file brings along for TLS to backends.
+package struct SuppliedTrust: Sendable, Hashable {
+    /// Where people look for it, such as `secret shop/backends`.
+    package var name: String
+    /// PEM: the authorities that sign the backends' certificates; nil where these are not verified.
+    package var authorities: [UInt8]?
+    /// How many authorities may stand between a certificate and one of those; nil for any number.
+    package var depth: Int?
+    /// What backends are shown; nil for nothing.
+    package var certificate: SuppliedCertificate?
+
+    package init(name: String) { self.name = name }
 }

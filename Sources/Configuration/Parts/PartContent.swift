@@ -39,7 +39,14 @@ struct PartContent: Sendable {
         var read: [(listener: String, route: Route, path: String)] = []
         if tree.value != .mapping([]), let section = Section(root, keys: ["pools", "listeners"]) {
             let named = section.field("pools")?.named("pools", limit: Configuration.poolLimit) ?? []
-            pools = named.map { Pool.read($0, of: part.scope, supplied: part.lists[$0.name]) }
+            pools = named.map { entry in
+                var pool = Pool.read(entry, of: part.scope, supplied: part.lists[entry.name])
+                guard let trust = part.backendTrust[entry.name] else { return pool }
+                report.expect(file: .suppliedTrust(trust), at: entry.field)
+                pool.tls?.supplied = trust
+                pool.tls?.depth = trust.depth
+                return pool
+            }
             let names = PoolNames(ofPart: named.map(\.name), first: Self.firstPool)
             for entry in section.field("listeners")?.named("listeners", limit: listeners.count + 1) ?? [] {
                 read += readListener(entry, pools: names, listeners: listeners, of: part)

@@ -7,15 +7,27 @@ struct ServicePort: Hashable, Sendable {
     var port: Ingress.Port
     /// Whether the Service's own address is the only backend, as meshes want it.
     var isByClusterIP = false
+    /// The key of a Service whose first port gets the requests while this one has no backends.
+    var fallback: String?
+
+    /// Keys of the Services that its backends depend on.
+    var services: [String] { fallback.map { [service, $0] } ?? [service] }
 
     /// The name of its list of backends.
-    var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")" }
+    var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
 
-    /// Its backends now; none where the Service or the port is missing.
+    /// Its backends now, or else those of its fallback.
+    func backends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
+        let own = ownBackends(in: objects, by: source)
+        guard own.isEmpty, let fallback, let first = objects.services[fallback]?.spec.ports?.first else { return own }
+        return ServicePort(service: fallback, port: .init(number: first.port)).ownBackends(in: objects, by: source)
+    }
+
+    /// None where the Service or the port is missing.
     ///
     /// Endpoints that terminate and still serve are backups: they finish their requests, and get new ones only while no other
     /// is left.
-    func backends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
+    private func ownBackends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
         guard let object = objects.services[service] else { return [] }
         if let host = object.externalHost {
             guard source.allows(host), let number = object.port(port)?.port ?? port.number else { return [] }

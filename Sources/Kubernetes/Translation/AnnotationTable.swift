@@ -7,6 +7,8 @@ enum AnnotationTable {
         case unneeded
         /// With what happens instead.
         case lost(String)
+        /// The same for one that says `false` or `off`; with another value it asks for what Apus does anyway.
+        case lostIfOff(String)
         /// It restricts access, and cannot be applied; with what to do.
         case closes(String)
     }
@@ -31,7 +33,9 @@ enum AnnotationTable {
             proxy-body-size proxy-connect-timeout proxy-read-timeout proxy-send-timeout proxy-request-buffering
             proxy-next-upstream proxy-next-upstream-tries backend-protocol proxy-ssl-name proxy-ssl-verify service-upstream
             load-balance upstream-hash-by upstream-vhost x-forwarded-prefix proxy-cookie-domain proxy-cookie-path
-            proxy-redirect-from proxy-redirect-to configuration-snippet server-snippet mirror-target
+            proxy-redirect-from proxy-redirect-to configuration-snippet server-snippet mirror-target proxy-ssl-secret
+            proxy-ssl-verify-depth proxy-ssl-protocols default-backend custom-http-errors disable-proxy-intercept-errors
+            enable-opentelemetry
             """, .applied
         ),
         (
@@ -45,6 +49,7 @@ enum AnnotationTable {
             whitelist-source-range allowlist-source-range denylist-source-range satisfy auth-type auth-secret
             auth-secret-type auth-realm auth-url auth-signin auth-response-headers enable-global-auth limit-rps limit-rpm
             limit-connections limit-burst-multiplier limit-whitelist limit-allowlist auth-tls-secret auth-tls-verify-client
+            global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs
             """, .applied
         ),
         (
@@ -60,38 +65,32 @@ enum AnnotationTable {
             proxy-max-temp-file-size proxy-http-version enable-rewrite-log http2-push-preload preserve-trailing-slash
             use-port-in-redirects relative-redirects affinity-mode session-cookie-change-on-failure auth-keepalive
             auth-keepalive-requests auth-keepalive-share-vars auth-keepalive-timeout connection-proxy-header
-            proxy-ssl-server-name proxy-ssl-verify-depth auth-tls-verify-depth auth-tls-error-page auth-tls-match-cn
+            proxy-ssl-server-name auth-tls-verify-depth auth-tls-error-page auth-tls-match-cn
             auth-tls-pass-certificate-to-upstream modsecurity-transaction-id enable-owasp-core-rules fastcgi-index
-            fastcgi-params-configmap ssl-prefer-server-ciphers disable-proxy-intercept-errors
+            fastcgi-params-configmap ssl-prefer-server-ciphers
             """, .unneeded
         ),
         ("auth-cache-key auth-cache-duration", .lost("the service is asked about every request")),
         ("auth-method", .lost("the service is asked by GET")),
         ("auth-always-set-cookie", .lost("clients get the service's cookies with every answer")),
         ("auth-request-redirect auth-signin-redirect-param", .lost("the sign-in is told the wanted page by rd")),
-        ("custom-http-errors enable-custom-http-errors", .lost("errors reach clients as backends give them")),
-        ("default-backend", .lost("a Service without endpoints answers 503; see error_pages of the listener")),
+        ("enable-custom-http-errors", .lost("custom-http-errors names the statuses that are replaced")),
         ("custom-headers", .lost("answers lack these fields; set them by more_set_headers in configuration-snippet")),
         ("limit-rate limit-rate-after", .lost("answers are sent as fast as clients read")),
-        ("mirror-host mirror-request-body", .lost("copies have the Host and the body of the request")),
+        ("mirror-host", .lost("copies have the Host of the request")),
+        ("mirror-request-body", .lostIfOff("copies have the body of the request")),
         ("proxy-next-upstream-timeout", .lost("retries are limited by their number")),
-        ("proxy-ssl-secret", .lost("backends are shown no certificate")),
-        ("proxy-ssl-ciphers proxy-ssl-protocols", .lost("backends get TLS 1.2 or 1.3 with the usual suites")),
+        ("proxy-ssl-ciphers", .lost("backends get the usual suites")),
         ("ssl-ciphers", .lost("the suites are those of the listener")),
         ("session-cookie-conditional-samesite-none", .lost("all browsers get the same cookie")),
         ("upstream-hash-by-subset upstream-hash-by-subset-size", .lost("a key leads to one backend")),
-        ("enable-access-log", .lost("the section log says what is logged")),
+        ("enable-access-log", .lostIfOff("the section log says what is logged")),
         (
             """
-            enable-opentelemetry opentelemetry-operation-name opentelemetry-trust-incoming-span enable-opentracing
-            opentracing-trust-incoming-span
+            opentelemetry-operation-name opentelemetry-trust-incoming-span enable-opentracing opentracing-trust-incoming-span
             """, .lost("the section traces says what is traced")
         ),
         ("stream-snippet", .lost("TCP and UDP need listeners in the node's own configuration")),
-        (
-            "global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
-            .lost("nobody is limited; limit-rps and limit-rpm count on all nodes together")
-        ),
         (
             "enable-modsecurity modsecurity-snippet",
             .closes("Apus has no ModSecurity; remove it if the site may go without")

@@ -95,6 +95,7 @@ final class IngressAnnotations {
             switch AnnotationTable.fates[name] {
             case .applied, .unneeded: break
             case .lost(let consequence): if !isOff { warn(name, "has no effect: \(consequence)") }
+            case .lostIfOff(let consequence): if isOff { warn(name, "has no effect: \(consequence)") }
             case .closes(let remedy): if !isOff { close(name, remedy) }
             case nil:
                 let hint = name.contains("limit") ? "; nobody is limited, unless you write limit-rps or limit-rpm" : ""

@@ -98,17 +98,20 @@ extension IngressSite {
         return ScopedAddress(bytes: bytes).map { "\($0.text)/\(length)" }
     }
 
+    /// Whether an annotation names a Secret of the Ingress's own namespace; another one closes the Ingress.
+    func isOwnSecret(_ name: String, of annotation: String) -> Bool {
+        let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
+        if !isOwn { annotations.close(annotation, "names another namespace; copy the Secret into this one") }
+        return isOwn
+    }
+
     private var passwords: Setting? {
         guard let type = annotations["auth-type"] else { return nil }
         guard type == "basic", let name = annotations["auth-secret"] else {
             annotations.close("auth-type", "must be basic, with a Secret in auth-secret; correct it")
             return nil
         }
-        guard !name.contains("/") || name.hasPrefix(served.namespace + "/") else {
-            annotations.close("auth-secret", "names another namespace; copy the Secret into this one")
-            return nil
-        }
-        guard let secrets = surroundings.secrets else { return nil }
+        guard isOwnSecret(name, of: "auth-secret"), let secrets = surroundings.secrets else { return nil }
         let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
         var users = Settings()
         if annotations["auth-secret-type"] == "auth-map" {
@@ -188,6 +191,31 @@ extension IngressSite {
             limits["client_limit.connections"] = "\(count)"
         }
         for entry in limits.entries where !except.isEmpty { limits[[entry.key, "except"]] = .list(except) }
+        if let global = globalLimit {
+            if rates.isEmpty {
+                limits["rate_limit"] = .mapping(global)
+            } else {
+                annotations.warn("global-rate-limit", "has no effect: limit-rps and limit-rpm count on all nodes")
+            }
+        }
         return limits
+    }
+
+    /// The limit that ingress-nginx counted in memcached.
+    private var globalLimit: Settings? {
+        guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
+        let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)
+        guard let window else {
+            annotations.warn("global-rate-limit", "limits nobody; write a global-rate-limit-window such as 1m")
+            return nil
+        }
+        var limit = Settings()
+        (limit["requests"], limit["per"]) = ("\(count)", .text(String(window.output)))
+        limit["key"] = annotations.read("global-rate-limit-key", expecting: "variables such as $http_x_api_key") {
+            NginxFragment.key($0).map(Setting.text)
+        }
+        let except = networks("global-rate-limit-ignored-cidrs")
+        if !except.isEmpty { limit["except"] = .list(except) }
+        return limit
     }
 }

@@ -21,6 +21,8 @@ extension IngressSite {
         }
         route["rewrite.host"] = template("upstream-vhost")
         route["cors"] = crossOrigin
+        if annotations.truth("enable-opentelemetry") == false { route["traces"] = "false" }
+        route["intercept_errors"] = interceptedStatuses
         if annotations.truth("use-gzip") == true { route["compression"] = "true" }
         if let from = annotations["proxy-redirect-from"], let to = annotations["proxy-redirect-to"], to != "off" {
             addReplacement([from, to], for: "locations", of: "proxy-redirect-from", to: &route)
@@ -40,6 +42,18 @@ extension IngressSite {
             }
         }
         return route
+    }
+
+    private var interceptedStatuses: Setting? {
+        guard annotations.truth("disable-proxy-intercept-errors") != true else { return nil }
+        return annotations.read("custom-http-errors", expecting: "statuses from 400 to 599, with commas") { _ in
+            let statuses = annotations.list("custom-http-errors")
+            guard statuses.allSatisfy({ (400...599).contains(Int($0) ?? 0) }) else { return nil }
+            if annotations["default-backend"] != nil {
+                annotations.warn("custom-http-errors", "shows the node's error pages, not those of default-backend")
+            }
+            return .list(statuses.map(Setting.text))
+        }
     }
 
     private func template(_ name: String, hasGroups: Bool = false) -> Setting? {

@@ -57,13 +57,15 @@ extension IngressSite {
         guard ports[name] == nil else { return .text(name) }
         check(service)
         var pool = connections
+        if speaksTLS { securedPools.append(name) }
         pool.fill(from: Self.choice(by: rules))
         pool["sticky"] = sticky(by: rules["affinity"] == nil ? annotations : rules, for: service)
         pools[[name]] = .mapping(pool)
         ports[name] = ServicePort(
             service: "\(served.namespace)/\(service.name)",
             port: service.port,
-            isByClusterIP: annotations.truth("service-upstream") == true
+            isByClusterIP: annotations.truth("service-upstream") == true,
+            fallback: annotations["default-backend"].map { "\(served.namespace)/\($0)" }
         )
         return .text(name)
     }
@@ -115,25 +117,49 @@ extension IngressSite {
         if max(read, send) > 3_600 { pool["timeouts.tunnel"] = "\(max(read, send))s" }
         if annotations["proxy-request-buffering"] == "on" { pool["request_buffering"] = "true" }
         pool["retries"] = retries
-        let name = annotations["backend-protocol"]?.uppercased() ?? "HTTP"
-        if name.hasPrefix("GRPC") { pool["protocol"] = "h2" }
-        if name == "HTTPS" || name == "GRPCS" {
-            pool["tls.verify"] = "false"
+        if backendProtocol.hasPrefix("GRPC") { pool["protocol"] = "h2" }
+        if speaksTLS {
+            pool["tls.verify"] = verifiesBackends ? "true" : "false"
             pool["tls.server_name"] = annotations["proxy-ssl-name"].flatMap { Names.isDomain($0) ? .text($0) : nil }
+            if annotations["proxy-ssl-protocols"] == "TLSv1.3" { pool["tls.minimum_version"] = "1.3" }
         }
         return pool
     }
 
-    /// Reports protocols and checks of backends that Apus does not have.
+    private var backendProtocol: String { annotations["backend-protocol"]?.uppercased() ?? "HTTP" }
+    private var speaksTLS: Bool { ["HTTPS", "GRPCS"].contains(backendProtocol) }
+    private var verifiesBackends: Bool { annotations["proxy-ssl-verify"] == "on" }
+
+    /// What the Secret of `proxy-ssl-secret` has; nil without one.
+    var backendTrust: SuppliedTrust? {
+        guard let secret = annotations["proxy-ssl-secret"].flatMap({ surroundings.secrets?[$0] }) else { return nil }
+        var trust = SuppliedTrust(name: "secret \(secret.metadata.key)")
+        trust.certificate = secret.certificate
+        if verifiesBackends {
+            trust.authorities = secret["ca.crt"] ?? []
+            trust.depth = annotations.integer("proxy-ssl-verify-depth", in: 0...100) ?? 1
+        }
+        return trust
+    }
+
+    /// Reports protocols that Apus does not have, and what is missing for TLS to backends.
     func checkProtocol() {
-        let name = annotations["backend-protocol"]?.uppercased() ?? "HTTP"
-        if name == "FCGI" || name == "AJP" {
+        if ["FCGI", "AJP"].contains(backendProtocol) {
             annotations.close("backend-protocol", "Apus speaks HTTP and gRPC to backends; put a web server before them")
-        } else if !["HTTP", "HTTPS", "GRPC", "GRPCS"].contains(name) {
+        } else if !speaksTLS, !["HTTP", "GRPC"].contains(backendProtocol) {
             annotations.warn("backend-protocol", "is taken for HTTP; write HTTP, HTTPS, GRPC or GRPCS")
         }
-        if annotations["proxy-ssl-verify"] == "on" {
-            annotations.close("proxy-ssl-verify", "backends cannot be verified by the authority of a Secret; remove it")
+        guard speaksTLS else {
+            if verifiesBackends { annotations.close("proxy-ssl-verify", "needs TLS; set backend-protocol to HTTPS") }
+            return
+        }
+        if let name = annotations["proxy-ssl-secret"] {
+            guard isOwnSecret(name, of: "proxy-ssl-secret"), surroundings.secrets != nil, backendTrust == nil else {
+                return
+            }
+            annotations.close("proxy-ssl-secret", "the Secret is missing; create it")
+        } else if verifiesBackends {
+            annotations.close("proxy-ssl-verify", "has no authority; name a Secret with ca.crt in proxy-ssl-secret")
         }
     }
 

@@ -28,6 +28,8 @@ final class IngressSite {
     var pools = Settings()
     /// By pool.
     var ports: [String: ServicePort] = [:]
+    /// The pools of the Ingress's own paths that speak TLS.
+    var securedPools: [String] = []
     private var writtenPaths: [String: String] = [:]
 
     var served: ServedIngress { surroundings.served }
@@ -62,6 +64,9 @@ final class IngressSite {
         part.ownScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
         (part.source, part.sharesLimits) = (.kubernetes, true)
         (part.lists, part.writtenPaths) = (ports.mapValues(\.name), writtenPaths)
+        if let trust = backendTrust {
+            for pool in securedPools { part.backendTrust[pool] = trust }
+        }
         addCertificates(to: &part, canOrder: listeners.contains(where: \.ordersCertificates))
         return Outcome(part: part, faults: annotations.faults, ports: Array(ports.values))
     }
