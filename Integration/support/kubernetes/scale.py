@@ -7,6 +7,7 @@ import concurrent.futures
 import os
 import pathlib
 import re
+import socket
 import sys
 import time
 
@@ -23,7 +24,7 @@ expect = Checks()
 
 
 def endpoints(number, generation=0):
-    """Nobody is sent to them."""
+    """No route leads to them, so requests fail."""
     return [{"addresses": [f"10.{100 + generation % 2 * 10 + index}.{number // 250}.{1 + number % 250}"]} for index in range(ENDPOINTS)]
 
 
@@ -36,8 +37,8 @@ def create(plane, number):
     plane.ingress("many", name, f"{name}.test", [("/", name)])
 
 
-def measure(pod, what, change):
-    """Makes ten changes a second, and compares what the node needs meanwhile with the goals."""
+def measure(pod, change):
+    """Makes ten changes a second; returns the per cent of a core, and the most megabytes, that the node needs meanwhile."""
     clock = ~pod.process.pid << 3 | 2
     used, begin = time.clock_gettime(clock), time.monotonic()
     memory = 0
@@ -46,7 +47,11 @@ def measure(pod, what, change):
         change(number)
         status = pathlib.Path(f"/proc/{pod.process.pid}/status").read_text()
         memory = max(memory, int(re.search(r"VmRSS:\s+(\d+)", status)[1]) * 1024 / 1e6)
-    share = 100 * (time.clock_gettime(clock) - used) / (time.monotonic() - begin)
+    return 100 * (time.clock_gettime(clock) - used) / (time.monotonic() - begin), memory
+
+
+def compare(pod, what, change):
+    share, memory = measure(pod, change)
     expect(f"{what}: {share:.1f} % of a core", share < SHARE_MAX, f"the goal is less than {SHARE_MAX} %")
     expect(f"  and at most {memory:.0f} MB", memory < MEMORY_MAX, f"the goal is less than {MEMORY_MAX} MB")
 
@@ -66,20 +71,31 @@ def main():
     expect(f"two nodes with {COUNT} Ingresses and {COUNT * ENDPOINTS} endpoints are ready in {time.monotonic() - begin:.1f} s", is_ready)
     # Pools are looked at often in their first seconds.
     time.sleep(12)
-    measure(pods[0], "no change", lambda number: None)
-    measure(
+    compare(pods[0], "no change", lambda number: None)
+    compare(
         pods[0], "ten changes of endpoints a second",
         lambda number: plane.ask("PATCH", f"{SLICES.format('many')}/app{number % COUNT}", {"endpoints": endpoints(number, 1)}),
     )  # fmt: skip
     annotated = {"metadata": {"annotations": {"nginx.ingress.kubernetes.io/permanent-redirect": "https://new.test"}}}
-    measure(
+    compare(
         pods[0], "ten changes of Ingresses a second",
         lambda number: plane.ask("PATCH", f"{INGRESSES.format('many')}/app{number % COUNT}", annotated),
     )  # fmt: skip
     begin, last = time.monotonic(), f"app{(10 * SECONDS - 1) % COUNT}.test"
-    # An Ingress that redirects has no pool.
-    is_applied = until(lambda: f"@app{(10 * SECONDS - 1) % COUNT}.many" not in pods[0].command("pools"))
-    expect(f"the last one is in force after {time.monotonic() - begin:.1f} s", is_applied and pods[0].get(last).status == 301)
+    is_applied = until(lambda: pods[0].get(last).status == 301)
+    expect(f"the last one is in force after {time.monotonic() - begin:.1f} s", is_applied)
+    time.sleep(5)
+    begin = time.monotonic()
+    plane.ask("PATCH", f"{INGRESSES.format('many')}/app{COUNT - 1}", annotated)
+    is_applied = until(lambda: pods[0].get(f"app{COUNT - 1}.test").status == 301)
+    expect(f"a single change is in force after {time.monotonic() - begin:.2f} s", is_applied)
+    # A pool needs more once it has had a request. No goal is set for that.
+    for number in range(COUNT):
+        with socket.create_connection((pods[0].address, 8080)) as client:
+            client.sendall(f"GET / HTTP/1.1\r\nHost: app{number}.test\r\n\r\n".encode())
+        time.sleep(0.002)
+    time.sleep(15)
+    print("figure  after a request to each Ingress: {:.1f} % of a core, and at most {:.0f} MB".format(*measure(pods[0], lambda number: None)))
     expect.end()
 
 
