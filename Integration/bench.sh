@@ -36,6 +36,7 @@ CASES=(
     "upload-64k|request|uploads of 64 KiB"
     "chunked|request|16 KiB in chunks, both ways"
     "compressed|request|GETs of 32 KiB of text, compressed by gzip"
+    "compressed-again|request|the same with an ETag"
     "new-connection|request|a connection for each small GET"
     "real-heads|request|GETs with 20 fields and 1 KB of cookies, 50 routes"
     "access-log|request|small GETs with an access log in JSON"
@@ -101,9 +102,8 @@ run_case() {
         1m-get) compare http_load /1m ;;
         chunked) compare http_load /chunked --script "$WORK/chunked.lua" ;;
         upload-64k) compare http_load /upload/64k --script "$WORK/upload.lua" ;;
-        compressed)
-            COMPRESSES=yes PEERS=$(peers_among haproxy nginx) compare http_load /text --header "Accept-Encoding: gzip"
-            ;;
+        compressed) compare_compression /unnamed-text ;;
+        compressed-again) compare_compression /text ;;
         new-connection) compare http_load /tiny --header "Connection: close" ;;
         real-heads) ROUTES=50 compare http_load /api/tiny "${REAL_HEAD[@]}" ;;
         access-log) ACCESS_LOG=yes PEERS="$PEERS apus-unlogged" compare http_load /tiny ;;

@@ -11,6 +11,10 @@ compare_files() {
     PEERS=$(peers_among nginx earlier) compare http_load "$1"
 }
 
+compare_compression() {
+    COMPRESSES=yes PEERS=$(peers_among haproxy nginx earlier) compare http_load "$1" --header "Accept-Encoding: gzip"
+}
+
 # Starts the backends, and makes the files that clients upload and download.
 prepare() {
     export APUS_BACKEND_KEEPALIVE_REQUESTS=1000000000
@@ -18,6 +22,8 @@ prepare() {
     kib=$(printf 'apus%.0s' {1..256})
     # With server-side includes switched on, nginx sends the page in chunks.
     BACKEND_LINES="set \$kib $kib; location = /chunked { ssi on; ssi_types text/plain; return 200 \"$(printf "\$kib%.0s" {1..16})\"; }"
+    # Nothing says of this one that it may come again.
+    BACKEND_LINES+=" location = /unnamed-text { alias $WORK/www/text; etag off; add_header Last-Modified ''; }"
     for name in first second; do
         start_backend "$name" '' "${ON_LOAD_CORE[@]}"
         BACKENDS+=("127.0.0.1:$PORT")

@@ -198,6 +198,67 @@ import Testing
             #expect(!client.text.contains("Content-Length") && stage.worker.exchangeCount == 0)
         }
     }
+
+    /// What a client gets of an answer with an ETag that comes in two halves, and whether it got the first half at once.
+    private func fetch(_ text: String, _ stage: Stage) throws -> (text: String, isEarly: Bool) {
+        let (client, backend) = try self.ask(stage)
+        backend.send("\(Self.head)ETag: \"a\"\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
+        var isEarly = false
+        for (half, end) in [(text.prefix(1_000), ""), (text.dropFirst(1_000), "0\r\n\r\n")] {
+            backend.send("\(String(half.count, radix: 16))\r\n\(half)\r\n\(end)")
+            stage.settle()
+            if end.isEmpty { isEarly = try self.payload(client).text == half }
+        }
+        let payload = try self.payload(client)
+        #expect(payload.isWhole)
+        return (payload.text, isEarly)
+    }
+
+    @Test("an answer that comes again is not compressed again, and one with other bytes is", arguments: 0..<5)
+    func repeated(change: Int) throws {
+        try self.play { stage in
+            let text = String(repeating: "words ", count: 500)
+            let rounds = try (0..<4).map { _ in try self.fetch(text, stage) }
+            #expect(rounds.allSatisfy { $0.text == text } && rounds.map(\.isEarly) == [true, true, false, false])
+            let others = [
+                "W" + text.dropFirst(), text.dropLast() + "!", text + "more", String(text.dropLast()),
+                String(repeating: text, count: 100),
+            ]
+            #expect(try self.fetch(others[change], stage).text == others[change])
+            #expect(stage.worker.compression.stored.heldBytes == 0)
+            #expect(try self.fetch(text, stage).text == text)
+        }
+    }
+
+    @Test func an_answer_that_breaks_off_is_not_stored() throws {
+        try self.play { stage in
+            for _ in 0..<3 {
+                let (_, backend) = try self.ask(stage)
+                backend.send("\(Self.head)ETag: \"a\"\r\nContent-Length: 5000\r\n\r\nwords")
+                stage.settle()
+                backend.close()
+                stage.settle()
+            }
+            #expect(stage.worker.compression.stored.heldBytes == 0)
+        }
+    }
+
+    @Test func stored_bodies_are_bounded_and_each_pool_has_its_own() {
+        let store = StoredBodies()
+        for key in 0..<40 {
+            #expect(!store.beginRecording(of: key) && store.beginRecording(of: key))
+            let body = StoredBodies.Body()
+            body.plain = ByteBuffer(repeating: 0, count: StoredBodies.bodySizeMax)
+            store.endRecording(of: key, as: body)
+            #expect(store.heldBytes <= StoredBodies.heldBytesMax && store.body(at: 0) != nil)
+        }
+        #expect(store.body(at: 1) == nil && store.body(at: 39) != nil)
+        let kind = CompressionLane.Kind(coding: .gzip, level: 1, isSmall: false)
+        func key(_ fields: String, _ pool: String) -> Int? {
+            Array("\(Self.head)\(fields)\r\n".utf8).withUnsafeBytes { StoredBodies.key(of: $0, from: pool, kind: kind) }
+        }
+        #expect(key("", "a") == nil && key("ETag: \"a\"\r\n", "a") != key("ETag: \"a\"\r\n", "b"))
+    }
 }
 
 extension String {

@@ -15,6 +15,8 @@ final class CompressedBody {
     private var exchange: Exchange?
     /// What was not compressed so far.
     private var waiting: [ByteBuffer] = []
+    /// Nil for an answer that is not expected to come again.
+    private var repeated: RepeatedBody?
     /// Whether the encoder may keep some of what it was given.
     private var isHeldBack = false
     /// Whether the backend has ended its connection, which may be the only sign that the body is complete.
@@ -23,12 +25,15 @@ final class CompressedBody {
     var isQueued = false
 
     /// A body in the coding that its client wants; nil where the event loop compresses too much already.
-    init?(of exchange: Exchange, _ kind: CompressionLane.Kind, in lane: CompressionLane) {
+    ///
+    /// `key`: See ``StoredBodies``; nil for a body that is not to be stored.
+    init?(of exchange: Exchange, _ kind: CompressionLane.Kind, key: Int?, in lane: CompressionLane) {
         guard let encoder = lane.take(kind) else { return nil }
         self.encoder = encoder
         self.kind = kind
         self.lane = lane
         self.exchange = exchange
+        self.repeated = key.flatMap { RepeatedBody(key: $0, in: lane.stored) }
     }
 
     /// The exchange is over, whatever became of the answer.
@@ -36,6 +41,7 @@ final class CompressedBody {
         guard self.exchange != nil else { return }
         self.exchange = nil
         self.waiting = []
+        self.repeated?.end(isWhole: self.isWritten)
         self.lane.giveBack(self.encoder, self.kind)
     }
 
@@ -47,10 +53,16 @@ final class CompressedBody {
     // MARK: Input
 
     /// Takes a piece of the payload.
-    func add(_ piece: ByteBuffer) { self.waiting.append(piece) }
+    func add(_ piece: ByteBuffer) {
+        if self.repeated?.add(piece, waiting: &self.waiting) == nil { self.waiting.append(piece) }
+    }
 
     /// Compresses what is there, as far as this iteration of the event loop allows; the rest follows in later ones.
     func work(into output: inout ByteBuffer) {
+        if self.isComplete, !self.isWritten, let stored = self.repeated?.result(waiting: &self.waiting) {
+            Self.write(chunk: stored, to: &output)
+            return self.writeEnd(to: &output)
+        }
         while var piece = self.waiting.first {
             let room = self.lane.room(for: self.kind)
             guard room > 0, let part = piece.readSlice(length: min(room, piece.readableBytes)) else {
@@ -63,6 +75,10 @@ final class CompressedBody {
         }
         guard self.isComplete, !self.isWritten else { return }
         self.write(ByteBuffer(), .end, to: &output)
+        self.writeEnd(to: &output)
+    }
+
+    private func writeEnd(to output: inout ByteBuffer) {
         output.writeImmutableBuffer(BodyReader.lastChunk)
         self.isWritten = true
     }
@@ -104,13 +120,18 @@ final class CompressedBody {
             }
         }
         self.isHeldBack = purpose == .more
-        let size = self.lane.scratch.readableBytes
+        self.repeated?.note(encoded: self.lane.scratch)
+        Self.write(chunk: self.lane.scratch, to: &output)
+    }
+
+    private static func write(chunk: ByteBuffer, to output: inout ByteBuffer) {
+        let size = chunk.readableBytes
         // An empty chunk would mark the body's end.
         guard size > 0 else { return }
         output.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.lengthMax) {
             ChunkSizeLine.write(UInt64(size), into: $0)
         }
-        output.writeImmutableBuffer(self.lane.scratch)
+        output.writeImmutableBuffer(chunk)
         output.writeStaticString("\r\n")
     }
 

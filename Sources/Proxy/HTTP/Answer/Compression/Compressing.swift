@@ -1,3 +1,4 @@
+import Backends
 import EventLoops
 import HTTPWire
 import NIOCore
@@ -53,7 +54,9 @@ enum Compressing {
         let type = head.withUnsafeReadableBytes { FieldLines.list(of: "content-type", in: $0) } ?? []
         let isSmall = type.starts(with: "text/event-stream".utf8)
         let kind = CompressionLane.Kind(coding: coding, level: level, isSmall: isSmall)
-        let body = CompressedBody(of: exchange, kind, in: exchange.worker.compression)
+        let pool = exchange.pool?.settings.name
+        let key = isSmall ? nil : head.withUnsafeReadableBytes { StoredBodies.key(of: $0, from: pool, kind: kind) }
+        let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compression)
         if let body { exchange.useExtras().compressed = body }
         return body != nil
     }

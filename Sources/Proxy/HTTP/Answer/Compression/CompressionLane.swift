@@ -26,9 +26,10 @@ final class CompressionLane {
     private(set) var heldBytes = 0
     /// What encoders write into.
     var scratch = ByteBuffer()
+    let stored = StoredBodies()
 
     /// What tells encoders apart.
-    struct Kind: Equatable {
+    struct Kind: Hashable {
         let coding: ContentCoding
         let level: Int
         /// Whether it holds little memory; see ``BodyEncoder``.
