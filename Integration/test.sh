@@ -68,7 +68,7 @@ wait "$WITHOUT_SOCKETS" || FAILED+=("all without sockets")
 cat "$OUTPUT"
 if ((${#FAILED[@]} > 0)); then
     # The failures once more, since they stand among thousands of lines.
-    grep --text --no-filename --max-count=10 --extended-regexp '✘ Test .* recorded an issue|Fatal error|Program crashed' \
+    grep --text --no-filename --max-count=10 --extended-regexp '✘.* Test .* recorded an issue|Fatal error|Program crashed' \
         "$SEEN" "$OUTPUT" | cut --bytes=-500 >&2 || true
     printf 'FAILED: %s\n' "${FAILED[@]}" >&2
     exit 1

@@ -24,7 +24,7 @@ report() {
 
 # Prints the lines of a step's output that report failed checks, or else errors, or else its last lines.
 failures() {
-    grep --text --max-count=25 --extended-regexp '^FAILED|^ +[0-9]+ x |✘ Test .* recorded an issue' "$1" ||
+    grep --text --max-count=25 --extended-regexp '^FAILED|^ +[0-9]+ x |✘.* Test .* recorded an issue' "$1" ||
         grep --text --max-count=25 'error:' "$1" || tail -n 10 "$1"
 }
 
