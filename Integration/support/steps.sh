@@ -7,13 +7,18 @@ FAILED=()
 OUTPUTS=$(mktemp -d "${TMPDIR:-/tmp}/apus-steps.XXXXXX")
 trap 'report $?' EXIT
 
+# The file with the output of a step, whose name may have a slash: output_of NAME
+output_of() {
+    printf '%s\n' "$OUTPUTS/${1//\//-}"
+}
+
 # Prints the summary, and before it the failures of each failed step once more: of a long output only the end may be kept.
 report() {
     local name
     if (($1 != 0)); then
         for name in "${FAILED[@]}"; do
             printf '\nfailures of: %s\n' "$name"
-            failures "$OUTPUTS/$name" | cut --bytes=-500
+            failures "$(output_of "$name")" | cut --bytes=-500
         done
         echo
     fi
@@ -38,7 +43,7 @@ step() {
     (
         set -e
         "${@:2}"
-    ) > >(tee "$OUTPUTS/$1") 2>&1
+    ) > >(tee "$(output_of "$1")") 2>&1
     status=$?
     set -e
     end_step "$status" "$((SECONDS - begin))" "$1"
@@ -49,7 +54,7 @@ needed_step() {
     local begin=$SECONDS
     log "step: $1"
     FAILED+=("$1")
-    "${@:2}" > >(tee "$OUTPUTS/$1") 2>&1
+    "${@:2}" > >(tee "$(output_of "$1")") 2>&1
     unset 'FAILED[-1]'
     end_step 0 "$((SECONDS - begin))" "$1"
 }
