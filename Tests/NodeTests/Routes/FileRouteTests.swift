@@ -26,6 +26,20 @@ struct FileRouteTests {
         ) { try await body($0, folder) }
     }
 
+    @Test("a long file that is compressed arrives whole, also from a stored result")
+    func compressed() async throws {
+        try await serve(", compression: true") { node, folder in
+            let text = (0..<70_000).map { _ in String(UInt64.random(in: 0 ... .max), radix: 36) }.joined()
+            _ = try folder.write("random.txt", text)
+            // Data in the format of gzip end with their plain length.
+            let end = withUnsafeBytes(of: UInt32(text.utf8.count).littleEndian) { Array($0) }
+            let client = try node.client()
+            for _ in 0..<20 {
+                #expect(Array(try client.get("/random.txt", "Accept-Encoding: gzip").body.suffix(4)) == end)
+            }
+        }
+    }
+
     @Test("files of any length arrive whole on one connection")
     func lengths() async throws {
         try await serve { node, _ in

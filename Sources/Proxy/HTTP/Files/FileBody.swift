@@ -53,8 +53,10 @@ final class FileBody: @unchecked Sendable {
         exchange.armForFile(now: now)
         let compressed = exchange.extras?.compressed
         for _ in 0..<Self.turnMax {
+            // The file may have been read to its end while some of it is still to be compressed or sent.
+            guard compressed?.isBusy != true else { return }
             guard !self.rest.isEmpty else { return exchange.finish(nil, now: now) }
-            guard exchange.connection.isWritable, compressed?.isBusy != true else { return }
+            guard exchange.connection.isWritable else { return }
             let length = compressed == nil ? Self.pieceMax : Self.compressedMax
             let piece = self.rest.lowerBound..<min(self.rest.upperBound, self.rest.lowerBound + length)
             guard piece.upperBound <= self.readEnd || self.file.isInMemory(upTo: piece.upperBound) else {
