@@ -1,3 +1,4 @@
+import Base
 import CZlib
 import HTTPWire
 import NIOCore
@@ -227,6 +228,23 @@ import Testing
             #expect(try self.fetch(others[change], stage).text == others[change])
             #expect(stage.worker.compression.stored.heldBytes == 0)
             #expect(try self.fetch(text, stage).text == text)
+        }
+    }
+
+    @Test func a_long_stored_result_goes_out_part_by_part() throws {
+        try self.play { stage in
+            var random = FastGenerator(seed: 1)
+            let text = (0..<30_000).map { _ in String(random.next(), radix: 36) }.joined()
+            for _ in 0..<2 { _ = try self.fetch(text, stage) }
+            let (client, backend) = try self.ask(stage)
+            let body = "\(String(text.count, radix: 16))\r\n\(text)\r\n0\r\n\r\n"
+            backend.send("\(Self.head)ETag: \"a\"\r\nTransfer-Encoding: chunked\r\n\r\n\(body)")
+            _ = backend.deliver()
+            #expect(stage.worker.compression.stored.heldBytes > 0)
+            #expect((CompressionLane.turnMax..<2 * CompressionLane.turnMax).contains(client.bytes.count))
+            stage.settle()
+            let payload = try self.payload(client)
+            #expect(payload.text == text && payload.isWhole)
         }
     }
 

@@ -17,6 +17,8 @@ final class CompressedBody {
     private var waiting: [ByteBuffer] = []
     /// Nil for an answer that is not expected to come again.
     private var repeated: RepeatedBody?
+    /// What is still to be sent of a stored result; nil where the encoder makes the result.
+    private var storedRest: ByteBuffer?
     /// Whether the encoder may keep some of what it was given.
     private var isHeldBack = false
     /// Whether the backend has ended its connection, which may be the only sign that the body is complete.
@@ -59,10 +61,9 @@ final class CompressedBody {
 
     /// Compresses what is there, as far as this iteration of the event loop allows; the rest follows in later ones.
     func work(into output: inout ByteBuffer) {
-        if self.isComplete, !self.isWritten, let stored = self.repeated?.result(waiting: &self.waiting) {
-            Self.write(chunk: stored, to: &output)
-            return self.writeEnd(to: &output)
-        }
+        guard !self.isWritten else { return }
+        if self.isComplete, self.storedRest == nil { self.storedRest = self.repeated?.result(waiting: &self.waiting) }
+        guard self.storedRest == nil else { return self.writeStored(to: &output) }
         while var piece = self.waiting.first {
             let room = self.lane.room(for: self.kind)
             guard room > 0, let part = piece.readSlice(length: min(room, piece.readableBytes)) else {
@@ -73,9 +74,17 @@ final class CompressedBody {
             self.lane.spend(part.readableBytes, by: self.kind)
             if piece.readableBytes > 0 { self.waiting[0] = piece } else { self.waiting.removeFirst() }
         }
-        guard self.isComplete, !self.isWritten else { return }
+        guard self.isComplete else { return }
         self.write(ByteBuffer(), .end, to: &output)
         self.writeEnd(to: &output)
+    }
+
+    /// Writes the next part of a stored result: a client that does not read must not get all of it queued.
+    private func writeStored(to output: inout ByteBuffer) {
+        let rest = self.storedRest?.readableBytes ?? 0
+        guard let part = self.storedRest?.readSlice(length: min(rest, CompressionLane.turnMax)) else { return }
+        Self.write(chunk: part, to: &output)
+        if part.readableBytes < rest { self.lane.enqueue(self) } else { self.writeEnd(to: &output) }
     }
 
     private func writeEnd(to output: inout ByteBuffer) {
