@@ -14,7 +14,13 @@ struct RolloutProgress {
     func follow(_ first: RolloutsDocument) throws -> String {
         let client = try admin.client(timeout: .seconds(10))
         for member in first.members where member.part != .takes {
-            say("not touched: \(member.name) on \(member.host), which serves \(ReportText.served(by: member))")
+            let node = "\(member.name) on \(member.host)"
+            // One that is silent may take part all the same.
+            say(
+                member.part == .silent
+                    ? "no answer yet from \(node)"
+                    : "not touched: \(node), which serves \(ReportText.served(by: member))"
+            )
         }
         var (report, told) = (first, -1)
         var (heard, shown, ended) = (ContinuousClock.now, ContinuousClock.now, ContinuousClock.Instant?.none)
