@@ -194,7 +194,6 @@ final class Worker: @unchecked Sendable {
     /// Certificate files have changed: listeners check whom they trust, and pools stop using connections made with other files.
     func certificatesChanged(of pools: [BackendTLS]) {
         for listener in self.listeners { listener.renewTrust() }
-        guard !pools.isEmpty else { return }
         for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.renewConnections() }
     }
 
