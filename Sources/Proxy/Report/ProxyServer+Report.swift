@@ -125,6 +125,7 @@ extension ProxyServer {
     /// What the control side knows of one pool.
     private struct Supervision: Sendable {
         let roster: PoolRoster
+        /// Empty where the report leaves them out.
         let backends: [SupervisedBackend]
         let formerChecks: CheckCounts
         /// By backend, what other members have in flight there.
@@ -147,8 +148,8 @@ extension ProxyServer {
     /// What the data plane is and has done, with all traffic as counts since the start.
     ///
     /// The log's messages, the lists that backends come from, and whether the node is ready are still missing.
-    /// `isWhole`: Whether it has the backends of pools from outside of the file that have neither checks nor had a request; there may be
-    /// tens of thousands of these.
+    /// `isWhole`: If false, pools of Ingresses and containers have no backends in the report until their first request, unless they
+    /// have health checks. There may be tens of thousands of such backends.
     package func report(isWhole: Bool = true) async -> NodeReport {
         var counts = await self.counts(of: nil)
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
