@@ -33,10 +33,10 @@ struct FileRouteTests {
             _ = try folder.write("random.txt", text)
             // Data in the format of gzip end with their plain length.
             let end = withUnsafeBytes(of: UInt32(text.utf8.count).littleEndian) { Array($0) }
-            let client = try node.client()
-            for _ in 0..<20 {
-                #expect(Array(try client.get("/random.txt", "Accept-Encoding: gzip").body.suffix(4)) == end)
-            }
+            let client = try Client(node.endpoint, receiveBuffer: 4_096)
+            // All at once, so that the answers fill the connection and have to wait for the client.
+            try client.send(String(repeating: Request.get("/random.txt", "Accept-Encoding: gzip"), count: 40))
+            for _ in 0..<40 { try #require(Array(try client.response().body.suffix(4)) == end) }
         }
     }
 
