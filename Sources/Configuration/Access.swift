@@ -131,23 +131,25 @@ extension Route {
 extension Listener {
     /// Header fields that count as clients send them though a proof may replace them: those by which clients prove who they are, and
     /// those that the node reads itself.
-    private static let sentFields: Set<String> = [
+    fileprivate static let sentFields: Set<String> = [
         "authorization", "cookie", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
         "x-forwarded-port", "x-forwarded-prefix", "x-forwarded-client-cert", "x-request-id", "traceparent",
         "tracestate", "via", "cdn-loop", "max-forwards",
     ]
 
-    /// All header fields by which its routes tell backends who the client is.
-    package var identityHeaders: [String] { routes.flatMap { $0.authentication?.identityHeaders ?? [] } }
-
-    /// Header fields that clients cannot send on any of its routes, since one of them tells by these who the client is.
-    package var hiddenHeaders: [String] {
-        let others = routes.flatMap { route in
-            if case .open(let names)? = route.authentication { names } else { [String]() }
-        }
-        return Set((identityHeaders + others).map(Self.folded)).subtracting(Self.sentFields).sorted()
-    }
-
     /// A field's name as applications compare it, many of which take an underscore for a hyphen.
     static func folded(_ name: String) -> String { name.lowercased().replacing("_", with: "-") }
+}
+
+extension [Route] {
+    /// All header fields by which these routes tell backends who the client is.
+    package var identityHeaders: [String] { flatMap { $0.authentication?.identityHeaders ?? [] } }
+
+    /// Header fields that clients cannot send on any route of their listener, since one of these tells by them who the client is.
+    package var hiddenHeaders: [String] {
+        let others = flatMap { route in
+            if case .open(let names)? = route.authentication { names } else { [String]() }
+        }
+        return Set((identityHeaders + others).map(Listener.folded)).subtracting(Listener.sentFields).sorted()
+    }
 }

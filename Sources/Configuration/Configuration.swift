@@ -9,8 +9,8 @@ package struct Configuration: Sendable, Equatable {
     package var cluster: Cluster?
     /// Listeners in the file's order; empty only before a first rollout, and no two with one address (but for port 0).
     package var listeners: [Listener]
-    /// Pools in the file's order; never empty.
-    package var pools: [Pool]
+    /// The file's pools in its order, then those that objects outside of it add.
+    package var pools: ChunkedList<Pool>
     /// Where the layer 4 front probes this node; nil when the file has no `health` section.
     package var health: Health?
     /// Where the admin API answers; nil when switched off with `admin: off`.
@@ -38,6 +38,9 @@ package struct Configuration: Sendable, Equatable {
     package var maps: [ValueMap] = []
     /// Nil, the default, where the host takes nothing from rollouts.
     package var rollouts: Rollouts?
+
+    /// The pools that the file names; only these may have files and URLs, or serve listeners of TCP and UDP.
+    package var filePools: [Pool] { Array(pools.prefix { $0.origin == nil }) }
 
     package struct Health: Sendable, Equatable {
         /// `FileDescriptorName=` of a socket unit, shared by the instances of a host: its answer is the host's.

@@ -8,6 +8,8 @@ package struct Listener: Sendable, Equatable {
     package var address: Endpoint?
     /// Routes in the file's order; `pool:` on the listener is one route that matches everything.
     package var routes: [Route]
+    /// The routes that objects outside of the file add; empty without any, else all groups.
+    package var added: [RouteGroup] = []
     /// What one client may send.
     package var limits: Limits
     /// How long a client may take.

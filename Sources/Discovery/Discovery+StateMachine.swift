@@ -31,6 +31,8 @@ extension Discovery {
         /// A watched pool and its present backends.
         private struct Watched {
             var pool: Pool
+            /// Among the pools of the configuration.
+            var index: Int
             /// Whether it cannot have backends on Unix sockets.
             var refusesUnixSockets: Bool
             /// Operators' additions and removals of its backends.
@@ -47,6 +49,13 @@ extension Discovery {
             var wasComplete = false
             /// When a connection to a backend last failed.
             var failed: ContinuousClock.Instant?
+
+            /// The pool as the data plane gets it.
+            var withBackends: Pool {
+                var concrete = pool
+                (concrete.backends, concrete.sources) = (backends, [])
+                return concrete
+            }
         }
 
         /// Failed connections of a pool that come sooner after another one are ignored: while all fail, there are many.
@@ -57,6 +66,10 @@ extension Discovery {
         /// The lists that pools need, as far as they are known.
         private(set) var lists: KnownLists
         private var pools: [String: Watched] = [:]
+        /// The pools as they are configured, and as they were last reported; with the indices of those that serve UDP.
+        private var configured: ChunkedList<Pool> = []
+        private var reported: ChunkedList<Pool> = []
+        private var forDatagrams: Set<Int> = []
         private var additions: [String: [BackendAddition]] = [:]
         /// By the name of a supplied list, the pools that are made of it.
         private var suppliedPools: [String: [String]] = [:]
@@ -74,34 +87,40 @@ extension Discovery {
 // MARK: Pools
 
 extension Discovery.StateMachine {
-    /// Watches the pools of a configuration from now on, and no others.
+    /// Watches the pools of a configuration from now on, and no others; it costs as much as these differ from the ones before.
     mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
         lists.apply(configuration.resolver)
-        let names = Set(configuration.pools.map(\.name))
-        for name in pools.keys where !names.contains(name) {
+        let (next, datagrams) = (configuration.pools, configuration.datagramPools)
+        let repurposed = datagrams.symmetricDifference(forDatagrams).filter { $0 < next.count }
+        let indices = repurposed.union(next.indices(differingFrom: configured)).sorted()
+        let names = Set(indices.map { next[$0].name })
+        for index in indices.filter({ $0 < configured.count }) + configured.indices.dropFirst(next.count) {
+            let name = configured[index].name
+            for list in configured[index].suppliedLists {
+                suppliedPools[list]?.removeAll { $0 == name }
+                if suppliedPools[list]?.isEmpty == true { suppliedPools[list] = nil }
+            }
+            guard !names.contains(name) else { continue }
             pools[name] = nil
             need(Needs(), for: name, at: now)
         }
-        let forDatagrams = configuration.datagramPools
-        suppliedPools = [:]
-        for (index, pool) in configuration.pools.enumerated() {
-            for case .supplied(let list) in pool.sources.map(\.kind) {
-                suppliedPools[list, default: []].append(pool.name)
-            }
-            let refusesUnixSockets = pool.needsAddresses || forDatagrams.contains(index)
-            // The caller waits for the first answers and then takes the backends found by then, so they need not be complete.
-            pools[pool.name]?.told = nil
-            var watched = pools[pool.name] ?? Watched(pool: pool, refusesUnixSockets: refusesUnixSockets)
-            // One that stays as it is becomes stale when its lists change.
-            if pools[pool.name] != nil, watched.pool == pool, watched.refusesUnixSockets == refusesUnixSockets {
-                continue
-            }
-            watched.pool = pool
-            watched.refusesUnixSockets = refusesUnixSockets
-            watched.additions = additions[pool.name] ?? []
-            pools[pool.name] = watched
-            stale.insert(pool.name)
-        }
+        (configured, forDatagrams) = (next, datagrams)
+        reported.shorten(to: next.count)
+        for index in indices { watch(next[index], at: index) }
+        // The caller waits for the first answers and then takes the backends found by then, so they need not be complete.
+        for name in stale { pools[name]?.told = nil }
+    }
+
+    private mutating func watch(_ pool: Pool, at index: Int) {
+        for list in pool.suppliedLists { suppliedPools[list, default: []].append(pool.name) }
+        let (known, refusesUnixSockets) = (pools[pool.name], pool.needsAddresses || forDatagrams.contains(index))
+        // One that stays as it is becomes stale when its lists change.
+        if known?.pool != pool || known?.refusesUnixSockets != refusesUnixSockets { stale.insert(pool.name) }
+        var watched = known ?? Watched(pool: pool, index: index, refusesUnixSockets: refusesUnixSockets)
+        (watched.pool, watched.index, watched.refusesUnixSockets) = (pool, index, refusesUnixSockets)
+        watched.additions = additions[pool.name] ?? []
+        pools[pool.name] = watched
+        reported.put(watched.withBackends, at: index)
     }
 
     /// Replaces operators' additions and removals of backends.
@@ -121,10 +140,11 @@ extension Discovery.StateMachine {
         }
     }
 
-    /// Returns the configuration with the present backends of its pools, which count as reported from then on.
+    /// Returns the configuration that was applied last with the present backends of its pools, which count as reported from then on.
     mutating func report(_ configuration: Configuration) -> Configuration {
         var concrete = configuration
-        concrete.pools = configuration.pools.map { report($0.name) ?? $0 }
+        for name in changed { _ = report(name) }
+        concrete.pools = reported
         return concrete
     }
 
@@ -175,10 +195,8 @@ extension Discovery.StateMachine {
         changed.remove(name)
         guard let watched = pools[name] else { return nil }
         pools[name]?.told = watched.backends
-        var pool = watched.pool
-        pool.backends = watched.backends
-        pool.sources = []
-        return pool
+        reported[watched.index] = watched.withBackends
+        return watched.withBackends
     }
 }
 
@@ -325,6 +343,11 @@ extension Discovery.StateMachine {
 }
 
 extension Pool {
+    /// The names of the lists that the source of the pool supplies for it.
+    fileprivate var suppliedLists: [String] {
+        sources.compactMap { if case .supplied(let list) = $0.kind { list } else { nil } }
+    }
+
     /// Whether its health check or TLS settings need backends with a host and a port.
     fileprivate var needsAddresses: Bool {
         self.healthCheck?.port != nil

@@ -272,7 +272,7 @@ extension Discovery {
 extension Configuration {
     /// The paths of all files with lists of backends that it names.
     fileprivate var backendFiles: Set<String> {
-        Set(pools.flatMap(\.sources).compactMap { if case .file(let path) = $0.kind { path } else { nil } })
+        Set(filePools.flatMap(\.sources).compactMap { if case .file(let path) = $0.kind { path } else { nil } })
     }
 }
 

@@ -46,8 +46,11 @@ package final class IngressController: Sendable {
     private struct State {
         /// By the key of a Service, the ports that pools need and that depend on it.
         var ports: [String: Set<ServicePort>] = [:]
+        /// The ports of the last translation, and those that only pools before it need.
+        var needed = ShardedTable<Translation.PortUse>()
+        var unneeded: Set<ServicePort> = []
         /// Keys of the Ingresses that are served; nil until all objects are in force for the first time.
-        var served: [String]?
+        var served: ShardedTable<String>?
         /// What has to be written of the Gateways and routes that are in force.
         var writes: [any PendingWrite] = []
         /// Why a status or an event was last not written, and until when that is said.
@@ -89,7 +92,8 @@ package final class IngressController: Sendable {
             return SourceState(trouble: "the API server \(error.text)")
         }
         var translator = ObjectTranslator(source, checks: checks)
-        var state = translator.translate(store.objects, for: IngressSite.Listener.all(of: file)).state
+        let listeners = IngressSite.Listener.all(of: file)
+        var state = translator.translate(store.objects, after: ObjectChanges(), for: listeners).state
         state.trouble = trouble
         return state
     }
@@ -120,26 +124,23 @@ package final class IngressController: Sendable {
             guard store.knows(kinds) else { continue }
             let (listeners, trouble) = (IngressSite.Listener.all(of: node.file()), self.trouble)
             let mayWrite = knowsGateways
-            let isChanged = store.change { objects in
-                defer { objects.needsTranslation = false }
-                return objects.needsTranslation
-            }
+            let changes = store.change { $0.takeChanges() }
             let isSame =
                 applied?.listeners == listeners && applied?.state.trouble == trouble && applied?.mayWrite == mayWrite
-            guard isChanged || !isSame else { continue }
+            guard !changes.isEmpty || !isSame else { continue }
             let began = ContinuousClock.now
-            var outcome = translator.translate(store.objects, for: listeners)
-            outcome.state.trouble = trouble
-            if !mayWrite { outcome.writes = [] }
+            let outcome = translator.translate(store.objects, after: changes, for: listeners)
+            var added = outcome.state
+            added.trouble = trouble
             // New pools find their backends there, and old ones keep theirs until they are gone.
-            need(outcome.ports, forgettingOthers: false, node)
-            if outcome.state == applied?.state ? true : await node.apply(outcome.state) {
+            need(outcome.ports, node)
+            if added == applied?.state ? true : await node.apply(added) {
                 let isFirst = state.withLock { state in
-                    defer { (state.served, state.writes) = (outcome.served, outcome.writes) }
+                    defer { (state.served, state.writes) = (outcome.served, mayWrite ? outcome.writes : []) }
                     return state.served == nil
                 }
-                need(outcome.ports, forgettingOthers: true, node)
-                applied = (outcome.state, listeners, mayWrite)
+                forgetUnneeded(node)
+                applied = (added, listeners, mayWrite)
                 if !isFirst { pause = min(max(pause, (.now - began) * Self.pauseFactor), Self.pauseMax) }
             } else {
                 (applied, pause) = (nil, .seconds(1))
@@ -167,21 +168,37 @@ package final class IngressController: Sendable {
     // MARK: Backends
 
     /// Supplies the lists of ports that are new.
-    private func need(_ ports: Set<ServicePort>, forgettingOthers: Bool, _ node: Node) {
+    private func need(_ ports: ShardedTable<Translation.PortUse>, _ node: Node) {
         state.withLock { state in
             var lists: [String: [ListedBackend]?] = [:]
             let objects = store.objects
-            for port in ports where state.ports[port.service]?.contains(port) != true {
+            for name in ports.names(differingFrom: state.needed) {
+                guard let port = ports[name]?.port else {
+                    if let former = state.needed[name] { state.unneeded.insert(former.port) }
+                    continue
+                }
+                state.unneeded.remove(port)
+                guard state.ports[port.service]?.contains(port) != true else { continue }
                 for service in port.services { state.ports[service, default: []].insert(port) }
-                lists[port.name] = port.backends(in: objects, by: source)
+                lists[name] = port.backends(in: objects, by: source)
             }
-            for port in forgettingOthers ? state.ports.values.joined().filter({ !ports.contains($0) }) : [] {
+            state.needed = ports
+            if !lists.isEmpty { node.supply(lists) }
+        }
+    }
+
+    /// Takes back the lists of ports that no pool in force needs.
+    private func forgetUnneeded(_ node: Node) {
+        state.withLock { state in
+            var lists: [String: [ListedBackend]?] = [:]
+            for port in state.unneeded {
                 for service in port.services {
                     state.ports[service]?.remove(port)
                     if state.ports[service]?.isEmpty == true { state.ports[service] = nil }
                 }
                 lists[port.name] = .some(nil)
             }
+            state.unneeded = []
             if !lists.isEmpty { node.supply(lists) }
         }
     }
@@ -206,7 +223,7 @@ package final class IngressController: Sendable {
         while await Self.pause(.seconds(1)) {
             guard store.isLive(kinds), case (let served?, let writes) = state.withLock({ ($0.served, $0.writes) })
             else { continue }
-            let due = reporter.due(served: served, writes: writes, faults: node.faults(), in: store.objects)
+            let due = reporter.due(served: Array(served), writes: writes, faults: node.faults(), in: store.objects)
             guard !due.isEmpty else { continue }
             // Of the members that hear from the server, the first by name writes; two writers in a split do no harm.
             guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {

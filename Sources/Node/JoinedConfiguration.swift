@@ -13,11 +13,12 @@ struct JoinedConfiguration: Sendable {
     private var source: DockerSource?
     /// What Ingresses add; nil until they are known.
     private var ingresses: SourceState?
-    private var merger = PartMerger()
+    private var merger: PartMerger
 
     /// `containers`: What those of the engine add that the file names.
     init(_ file: Configuration, _ containers: SourceState?) {
         (self.file, self.whole, self.containers, self.source) = (file, file, containers, file.docker)
+        self.merger = PartMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
         self.join()
     }
 
@@ -47,44 +48,28 @@ struct JoinedConfiguration: Sendable {
     private mutating func join() {
         let containers = self.file.docker == self.source ? self.containers : nil
         (self.whole, self.faults) = self.merger.join(
-            (containers?.parts ?? []) + (self.ingresses?.parts ?? []),
+            containers?.parts ?? PartTable(),
+            self.ingresses?.parts ?? PartTable(),
             to: self.file,
             checkRegex: Node.validateRegularExpression,
             checkFile: { Node.validateFile($0, isStrict: false) }
         )
-        let own = (containers?.allFaults(of: .docker) ?? []) + (self.ingresses?.allFaults(of: .kubernetes) ?? [])
+        let own = [(PartSource.docker, containers), (.kubernetes, self.ingresses)]
         // Only the first ones are shown, and a source that is away explains much.
-        self.faults =
-            own.filter { PartSource(rawValue: $0.origin) != nil } + self.faults
-            + own.filter { PartSource(rawValue: $0.origin) == nil }
-        self.nameHost(in: Set(containers?.parts.map(\.origin) ?? []))
-    }
-
-    /// Names the host in the names of containers, which members know them by: other hosts' engines give out the same addresses.
-    private mutating func nameHost(in containers: Set<String>) {
-        guard self.file.cluster != nil, !containers.isEmpty else { return }
-        let host = self.file.node.host ?? Node.hostName()
-        self.whole.pools = self.whole.pools.map { pool in
-            guard let origin = pool.origin, containers.contains(origin) else { return pool }
-            var pool = pool
-            for index in pool.backends.indices { pool.backends[index].name = "\(host)/\(pool.backends[index].name)" }
-            return pool
+        let troubles = own.compactMap { source, state in
+            state?.trouble.map { PartFault(origin: source.rawValue, path: "", message: $0, isWarning: true) }
         }
+        self.faults = troubles + self.faults + own.flatMap { $0.1?.faults ?? [] }
     }
 
     /// Whether all is as in another one but for the backends of pools, whose lists can change without a reload.
     func hasOnlyOtherBackends(than other: Self) -> Bool {
-        guard self.whole.pools.elementsEqual(other.whole.pools, by: { $0.isSame(as: $1) }) else { return false }
+        let (own, others) = (self.whole.pools, other.whole.pools)
+        guard own.count == others.count,
+            own.indices(differingFrom: others).allSatisfy({ own[$0].isSame(as: others[$0]) })
+        else { return false }
         var former = other.whole
         former.pools = self.whole.pools
         return former == self.whole
-    }
-}
-
-extension SourceState {
-    /// What is wrong with the source itself, and with its objects.
-    fileprivate func allFaults(of source: PartSource) -> [PartFault] {
-        let trouble = self.trouble.map { PartFault(origin: source.rawValue, path: "", message: $0, isWarning: true) }
-        return [trouble].compactMap(\.self) + self.faults
     }
 }

@@ -122,7 +122,7 @@ final class Reload: Sendable {
     /// Finds the backends of the configuration that the node starts with, before anybody needs them.
     func findBackends() async {
         let found = await self.discovery.apply(self.present.withLockedValue { $0.whole })
-        await self.proxy.change(found.pools)
+        await self.proxy.change(Array(found.pools))
     }
 
     /// Has the data plane use the backends that were found since; while a reload is under way, that comes first.
@@ -150,7 +150,7 @@ final class Reload: Sendable {
         }
         let useKeys = try self.readKeys()
         let useAccessLog = try await self.proxy.openAccessLog(for: configuration)
-        let failure = try await self.serve(next)
+        let failure = try await self.serve(next, cause: .file)
         useKeys()
         await useAccessLog()
         Node.apply(configuration.log)
@@ -158,12 +158,10 @@ final class Reload: Sendable {
     }
 
     /// Has the data plane work by another configuration; returns what kept a listener closed, when the rest is in force.
-    ///
-    /// `awaitsChecks`: Whether new backends get a moment for their first health checks.
-    private func serve(_ next: JoinedConfiguration, awaitsChecks: Bool = true) async throws -> (any Error)? {
+    private func serve(_ next: JoinedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
-            try await self.proxy.reload(await self.discovery.apply(next.whole), awaitsChecks: awaitsChecks)
+            try await self.proxy.reload(await self.discovery.apply(next.whole), cause: cause)
         } catch let incomplete as IncompleteReload {
             failure = incomplete.reason
         } catch {
@@ -178,9 +176,9 @@ final class Reload: Sendable {
     private func keep(_ next: JoinedConfiguration) {
         let known = self.present.withLockedValue { present in
             defer { present = next }
-            return Set(present.faults)
+            return present.faults
         }
-        self.report(next.faults, known: known)
+        if next.faults != known { self.report(next.faults, known: Set(known)) }
     }
 
     /// Keys that changed and cannot be changed in a running node.
@@ -248,8 +246,7 @@ extension Reload {
                 self.keep(next)
                 if next.whole.pools != present.whole.pools { await self.findBackends() }
             } else {
-                // One object's checks must not hold up the others.
-                let failure = try await self.serve(next, awaitsChecks: false)
+                let failure = try await self.serve(next, cause: .source)
                 if let failure { self.logger.error("a listener is not open", metadata: ["reason": "\(failure)"]) }
             }
             self.refusals.withLockedValue { $0[source] = nil }

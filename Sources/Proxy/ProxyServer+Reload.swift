@@ -16,6 +16,17 @@ package struct IncompleteReload: Error {
     package let reason: any Error
 }
 
+/// Why the data plane gets a new configuration.
+package enum ReloadCause: Sendable {
+    /// All files are read again, and new backends get a moment for their first health checks.
+    case file
+    /// Objects outside of the file have changed: it costs as much as pools and groups of routes differ.
+    ///
+    /// One object's checks must not hold up the others: requests that find no other backend go to unchecked ones, and wait where these
+    /// do not accept yet.
+    case source
+}
+
 /// A new configuration for a running data plane.
 ///
 /// What can fail comes first: opening sockets and compiling routes. Then each event loop takes pools and routes over in one
@@ -28,32 +39,29 @@ extension ProxyServer {
     ///
     /// - Parameters:
     ///   - configuration: What to serve from now on.
-    ///   - awaitsChecks: Whether new backends get a moment for their first health checks. Requests that find no other backend go to
-    ///     unchecked ones, and wait where these do not accept yet.
+    ///   - cause: What has changed.
     /// - Throws: ``ListeningSocket/Failure`` for a listener that cannot be opened; what is wrong with the keys of sticky
     ///   cookies; `CancellationError`. ``IncompleteReload`` when all is in force but a listener that an event loop had no room for.
-    package func reload(_ configuration: Configuration, awaitsChecks: Bool = true) async throws {
+    package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
         // At the start the sockets are bound before they are open; that lasts seconds at most.
         while !self.state.withLockedValue({ $0.isOpen }) { try await Task.sleep(for: .milliseconds(10)) }
-        let before = self.state.withLockedValue { $0 }
-        let former = FormerPools(before)
-        let keys = try self.stickyKeys(configuration)
-        let secured = try self.readCertificates(for: configuration, former: former)
+        let (former, listeners) = self.state.withLockedValue {
+            (FormerPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
+        }
+        var concerned = configuration
+        concerned.pools = ChunkedList(former.indices.map { configuration.pools[$0] })
+        let keys = try self.stickyKeys(concerned)
+        let secured = try self.readCertificates(for: concerned, former: former)
         let quicKeys = try self.quic.readKeys(for: configuration)
         let collector = try self.collector(of: configuration)
-        let plan = try self.plan(configuration, listeners: before.listeners)
-        let supervisors = try await self.supervisors(
-            for: configuration,
-            keys: keys,
-            secured: secured,
-            former: former
-        )
-        let changes = zip(supervisors, configuration.pools).compactMap { supervisor, pool in
+        let plan = try self.plan(configuration, listeners: listeners, cause: cause)
+        let supervisors = try await self.supervisors(for: concerned, keys: keys, secured: secured, former: former)
+        let patch = ListPatch(count: configuration.pools.count, indices: former.indices, elements: supervisors)
+        let changes = zip(supervisors, concerned.pools).compactMap { supervisor, pool in
             former.pool(of: supervisor).flatMap { $0 == pool ? nil : ListChange(supervisor, from: $0, to: pool) }
         }
         let new = supervisors.filter { former.pool(of: $0) == nil }
-        let present = Set(supervisors.map { ObjectIdentifier($0) })
-        let replaced = before.supervisors.filter { !present.contains(ObjectIdentifier($0)) }
+        let replaced = former.supervisors(except: supervisors)
         // From here on the configuration cannot be refused any more.
         self.spans.use(collector)
         self.quic.use(quicKeys)
@@ -66,27 +74,26 @@ extension ProxyServer {
             }
             for change in changes where change.isChecked { self.cluster.change(change.supervisor, to: change.between) }
         }.get()
-        if awaitsChecks {
+        if cause == .file {
             await self.awaitFirstResults { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }
         }
-        let pools = supervisors.map(\.shared)
+        let pools = patch.map(\.shared)
         let snapshots = try await self.controlLoop.submit {
             for change in changes { self.cluster.change(change.supervisor, to: change.backends) }
             for supervisor in replaced { supervisor.stop() }
-            self.cluster.setPools(supervisors)
+            self.cluster.setPools(patch)
             return new.snapshots
         }.get()
         for worker in self.workers {
             try await worker.eventLoop.submit {
-                worker.apply(pools, snapshots: snapshots)
-                worker.apply(plan.settings)
+                worker.apply(pools, snapshots: snapshots, settings: plan.settings)
                 worker.certificatesChanged(of: renewed)
             }.get()
         }
         // First checks may have had their results before an event loop had the pools.
         try await self.controlLoop.submit { for supervisor in new { supervisor.update() } }.get()
         self.state.withLockedValue { state in
-            state.serve(configuration, by: supervisors)
+            state.serve(configuration, by: patch)
             state.listeners = plan.kept
         }
         self.maps.keep(configuration)
@@ -148,7 +155,9 @@ extension ProxyServer {
         self.neverBanned.withLockedValue { $0 = configuration.neverBanned }
     }
 
-    private func plan(_ configuration: Configuration, listeners: [OpenListener]) throws -> ListenerPlan {
+    private func plan(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
+        -> ListenerPlan
+    {
         try self.readForListeners(configuration)
         var plan = ListenerPlan()
         plan.removed = listeners
@@ -169,17 +178,22 @@ extension ProxyServer {
                         isInherited: first.isInherited
                     )
                 }
-                let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued, previous: kept.first?.tls) }
+                let previous = kept.first?.tls
+                let tls =
+                    cause == .source && previous?.configured == listener.tls
+                    ? previous : try listener.tls.map { try ListenerTLS($0, issued: self.issued, previous: previous) }
                 for var open in kept {
                     let host = Endpoint(open.address).hostField
-                    plan.settings[open.name] = try ListenerSettings(
+                    let settings = try ListenerSettings(
                         listener,
                         fallbackHost: host,
                         tls: tls,
                         limits: self.limits(open.slots),
-                        loopIdentity: self.loopIdentity
+                        loopIdentity: self.loopIdentity,
+                        former: cause == .source ? open.routes : nil
                     )
-                    open.tls = tls
+                    plan.settings[open.name] = settings
+                    (open.tls, open.routes) = (tls, settings.routes)
                     open.name = listener.name
                     open.configured = listener
                     plan.kept.append(open)
@@ -237,74 +251,6 @@ extension ProxyServer {
                 )
             }
         }.get()
-    }
-}
-
-/// A reload that changes nothing about a pool but its list of backends.
-private struct ListChange: Sendable {
-    let supervisor: PoolSupervisor
-    let backends: [Pool.Backend]
-    /// The old list with the new backends, which are checked meanwhile and get no work yet.
-    let between: [Pool.Backend]
-
-    init(_ supervisor: PoolSupervisor, from old: Pool, to new: Pool) {
-        self.supervisor = supervisor
-        self.backends = new.backends
-        let known = Set(old.backends.map(\.name))
-        let coming = new.backends.filter { !known.contains($0.name) }.map { backend in
-            var backend = backend
-            backend.weight = 0
-            return backend
-        }
-        self.between = old.backends + coming
-    }
-
-    /// Whether backends are checked before they get work.
-    var isChecked: Bool { self.supervisor.shared.pool.healthCheck != nil }
-
-    /// Whether a backend of the new list is usable, or the first results of all of them are there.
-    var canServe: Bool {
-        let names = Set(self.backends.map(\.name))
-        let all = zip(self.supervisor.shared.roster.backends, self.supervisor.shared.states.withLockedValue { $0 })
-        let states = all.filter { names.contains($0.0.name) }.map(\.1)
-        return states.contains(.up) || !states.contains(.unchecked)
-    }
-}
-
-/// The pools before a reload, found by name: with thousands of them a search for each would take most of the time.
-private struct FormerPools: Sendable {
-    private let pools: [Pool]
-    private let supervisors: [PoolSupervisor]
-    private let indices: [String: Int]
-
-    init(_ state: ProxyServer.State) {
-        (self.pools, self.supervisors) = (state.configuration.pools, state.supervisors)
-        self.indices = state.poolIndices
-    }
-
-    subscript(name: String) -> (pool: Pool, supervisor: PoolSupervisor)? {
-        self.indices[name].map { (self.pools[$0], self.supervisors[$0]) }
-    }
-
-    /// The pool that a supervisor has now; nil for a new one.
-    func pool(of supervisor: PoolSupervisor) -> Pool? {
-        self[supervisor.shared.settings.name].flatMap { $0.supervisor === supervisor ? $0.pool : nil }
-    }
-
-    /// The supervisor that can go on with a pool; nil when there is none, or when more than the list of backends has changed.
-    ///
-    /// A backend that keeps its name and gets another address cannot be checked beside the old one.
-    func supervisor(for pool: Pool) -> PoolSupervisor? {
-        guard let former = self[pool.name], pool.isSame(as: former.pool) else { return nil }
-        if pool.backends == former.pool.backends { return former.supervisor }
-        let addresses = Dictionary(
-            former.pool.backends.map { ($0.name, $0.address) },
-            uniquingKeysWith: { first, _ in first }
-        )
-        let isMoved = pool.backends.contains { backend in
-            addresses[backend.name].map { $0 != backend.address } ?? false
-        }
-        return isMoved ? nil : former.supervisor
     }
 }
 

@@ -88,18 +88,23 @@ package final class ProxyServer: Sendable {
 
         init(configuration: Configuration, supervisors: [PoolSupervisor], random: FastGenerator) {
             (self.configuration, self.supervisors, self.random) = (configuration, supervisors, random)
-            self.poolIndices = Self.indices(of: configuration.pools)
+            self.poolIndices = Dictionary(uniqueKeysWithValues: configuration.pools.enumerated().map { ($1.name, $0) })
         }
 
         /// Notes what a reload has put in force.
-        mutating func serve(_ configuration: Configuration, by supervisors: [PoolSupervisor]) {
-            (self.configuration, self.supervisors) = (configuration, supervisors)
-            (self.describedListeners, self.judgedPools) = (nil, nil)
-            self.poolIndices = Self.indices(of: configuration.pools)
+        mutating func serve(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
+            let displaced = patch.displaced(in: self.supervisors).map(\.shared)
+            for pool in displaced { self.poolIndices[pool.settings.name] = nil }
+            for (index, supervisor) in patch.changes { self.poolIndices[supervisor.shared.settings.name] = index }
+            patch.apply(to: &self.supervisors)
+            (self.configuration, self.describedListeners) = (configuration, nil)
+            if (displaced + patch.changes.map(\.element.shared)).contains(where: Self.isJudged) {
+                self.judgedPools = nil
+            }
         }
 
-        private static func indices(of pools: [Pool]) -> [String: Int] {
-            Dictionary(uniqueKeysWithValues: pools.indices.map { (pools[$0].name, $0) })
+        private static func isJudged(_ pool: PoolShared) -> Bool {
+            pool.pool.healthCheck != nil || pool.settings.isCritical
         }
 
         /// Notes a pool's other backends, and returns its supervisor; nil where they are the same, or more than they differs.
@@ -116,7 +121,7 @@ package final class ProxyServer: Sendable {
 
         /// Those that readiness depends on, which is asked for ten times a second: with health checks, or critical.
         mutating func poolsOfReadiness() -> [PoolShared] {
-            let pools = self.judgedPools ?? self.pools.filter { $0.pool.healthCheck != nil || $0.settings.isCritical }
+            let pools = self.judgedPools ?? self.pools.filter(Self.isJudged)
             self.judgedPools = pools
             return pools
         }
@@ -220,11 +225,11 @@ package final class ProxyServer: Sendable {
             worker.clients.slots = clients
             worker.spans.exporter = self.spans
             worker.meet(workers)
-            worker.apply(supervisors.map(\.shared), snapshots: supervisors.snapshots)
+            worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
         }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))
         // Before anything runs: decisions that were kept hold from the moment they are read.
-        self.cluster.setPools(supervisors)
+        self.cluster.setPools(ListPatch(all: supervisors))
     }
 
     // MARK: Start

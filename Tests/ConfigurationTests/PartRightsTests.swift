@@ -10,7 +10,7 @@ import Testing
         let yaml = "{pools: {app: {\(pool)}}, listeners: {web: {routes: [{match: {host: a.test}, \(route)}]}}}"
         var merger = PartMerger()
         let part = try ConfigurationPart("container a", yaml: yaml)
-        let (whole, faults) = merger.join([part], to: file, checkRegex: { _ in nil }) { file in
+        let (whole, faults) = merger.join(PartTable([part]), to: file, checkRegex: { _ in nil }) { file in
             // Whether a file is there is nobody's business but the host's.
             Issue.record("\(file) is looked at")
             return []
@@ -67,8 +67,8 @@ import Testing
         var merger = PartMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
         let part = ConfigurationPart(origin: "container a", created: 0, tree: tree)
-        let (whole, faults) = merger.join([part], to: file) { _ in nil }
-        #expect(whole.listeners[0].routes.map(\.target) == [.respond(Route.FixedAnswer(body: text))])
+        let (whole, faults) = merger.join(PartTable([part]), to: file) { _ in nil }
+        #expect(whole.listeners[0].allRoutes.map(\.target) == [.respond(Route.FixedAnswer(body: text))])
         #expect(faults.map(\.isWarning) == [true])
     }
 }

@@ -37,13 +37,13 @@ import Testing
         configuration: Configuration, faults: [String]
     ) {
         var merger = PartMerger()
-        let (configuration, faults) = merger.join(parts, to: file) { $0.contains("(") ? "no" : nil }
+        let (configuration, faults) = merger.join(PartTable(parts), to: file) { $0.contains("(") ? "no" : nil }
         return (configuration, faults.map(\.description))
     }
 
     /// The routes of `web`, each as its hosts and path and the pool or status that it leads to.
     private func routes(of configuration: Configuration) -> [String] {
-        configuration.listeners[0].routes.map { route in
+        configuration.listeners[0].allRoutes.map { route in
             let hosts = route.match.hosts.map { host in
                 switch host {
                 case .exact(let name): name
@@ -91,7 +91,7 @@ import Testing
             to: try file()
         )
         #expect(faults == [])
-        let route = try #require(whole.listeners[0].routes.last)
+        let route = try #require(whole.listeners[0].allRoutes.first { $0.mirror != nil })
         #expect(route.target == .split([Route.Share(pool: 3, weight: 1)], key: nil))
         #expect(route.mirror?.pool == 3)
         guard case .service(let service) = route.authentication else { throw Missing() }
@@ -150,14 +150,14 @@ import Testing
             try part("b", created: 2, routes: "{match: {host: a.test}, pool: app}"),
             to: try file()
         )
-        #expect(routes(of: whole) == ["b.test app@a", "a.test app@b", "*.test app@a"])
+        #expect(routes(of: whole) == ["a.test app@b", "b.test app@a", "*.test app@a"])
     }
 
     @Test func limitsOfRoutesGoOnWhereTheRoutesMove() throws {
         let file = try file("{match: {path_prefix: /own}, pool: own}, {pool: spare}")
         let routes = ["{match: {host: a.test}, pool: app}", "{match: {host: a.test, path: /b}, pool: app}"]
         let (whole, _) = join(try part("a", routes: routes[0], routes[1]), to: file)
-        #expect(whole.listeners[0].routes.map(\.countedAs) == [nil, "container a 1", "container a 0", "1"])
+        #expect(whole.listeners[0].allRoutes.map(\.countedAs) == [nil, "container a 1", "container a 0", "1"])
     }
 
     @Test func aRedirectToTLSStaysBeforeAllOthers() throws {
@@ -178,7 +178,7 @@ import Testing
         for parts in [[old, new], [new, old]] {
             let (whole, faults) = join(parts[0], parts[1], to: try file())
             #expect(faults == [fault])
-            #expect(routes(of: whole) == ["b.test=/x app@new", "a.test,b.test app@old", "c.test/ app@new"])
+            #expect(routes(of: whole) == ["a.test app@old", "b.test=/x app@new", "b.test app@old", "c.test/ app@new"])
         }
     }
 
@@ -290,7 +290,7 @@ import Testing
             to: file
         )
         #expect(routes(of: whole) == ["a.test app@a", "b.test 503", "c.test 503"])
-        let route = whole.listeners[0].routes[0]
+        let route = whole.listeners[0].allRoutes[0]
         guard case .password(let passwords) = route.authentication else { throw Missing() }
         #expect(passwords.users == ["u": "hash"])
         #expect(route.requestHeaders.set.map(\.name) == ["x-request-id"])
@@ -323,7 +323,7 @@ import Testing
         var count = 0
         func join(_ parts: [ConfigurationPart], to file: Configuration) -> [String] {
             count = 0
-            let whole = merger.join(parts, to: file) { _ in
+            let whole = merger.join(PartTable(parts), to: file) { _ in
                 count += 1
                 return nil
             }
@@ -349,5 +349,14 @@ import Testing
         let (whole, faults) = join(try part("a", routes: "{match: {host: a.test}, pool: app}"), to: file)
         #expect(whole == file)
         #expect(faults == [])
+    }
+}
+
+extension Listener {
+    /// Its routes in their order; added ones for exact hosts, of which no two hosts match one request, by the alphabet.
+    var allRoutes: [Route] {
+        guard let last = added.last else { return routes }
+        let exact = added.dropLast().flatMap(\.routes).sorted { "\($0.match.hosts)" < "\($1.match.hosts)" }
+        return leadingRoutes + exact + last.routes
     }
 }

@@ -27,7 +27,7 @@ final class ContainerList: Sendable {
             return ConfigurationPart(origin: "container \(container.key)", created: index, tree: tree)
         }
         state.update { state in
-            state.containers.parts = parts
+            state.containers.parts = PartTable(parts)
             for listener in state.listeners { listener.yield(state.containers) }
         }
     }

@@ -35,7 +35,7 @@ struct GatewayTests {
         let specs = Self.services(of: world).map(\.spec)
         #expect(specs.allSatisfy { $0.selector == ["app": "apus"] && $0.type == "LoadBalancer" && $0.clusterIP == nil })
         let routes = specs.map { spec in
-            outcome.opened.first { $0.address == .ip("0.0.0.0", port: spec.ports?.first?.targetPort ?? 0) }?.routes
+            outcome.opened.first { $0.address == .ip("0.0.0.0", port: spec.ports?.first?.targetPort ?? 0) }?.allRoutes
                 .count
         }
         #expect(routes == [1, 0])
@@ -48,6 +48,7 @@ struct GatewayTests {
         try world.settle()
         let services = Self.services(of: world)
         world.objects.services[services[1].metadata.key]?.spec.ports = services[0].spec.ports
+        world.objects.changes.concernGateways = true
         world.objects.services[services[0].metadata.key]?.metadata.creationTimestamp = "2001"
         world.objects.services[services[1].metadata.key]?.metadata.creationTimestamp = "2000"
         #expect(world.join().opened.map { $0.name.drop { $0 != "@" } } == ["@other.shop"])
@@ -72,9 +73,9 @@ struct GatewayTests {
         var world = try World.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
         try world.settle()
-        world.objects.gatewayClasses = [:]
+        world.objects.replace([GatewayObject<GatewayClass>]())
         #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 2)
-        world.objects.gateways["shop/other"] = nil
+        world.objects.set(GatewayObject<Gateway>?.none, at: "shop/other")
         #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 1)
         try world.object(GatewayClass.self, "apus", #""controllerName": "other.test/gateway""#)
         try world.settle()

@@ -40,12 +40,12 @@ struct ObjectTests {
     func cheapChanges() throws {
         var world = try World()
         try world.ingress("shop/a")
-        (world.objects.needsTranslation, world.objects.changedServices) = (false, [])
+        (world.objects.changes, world.objects.changedServices) = (ObjectChanges(), [])
         try world.add(EndpointSlice.self, "shop/one", #""addressType": "IPv4""#, metadata: Self.label)
         var ingress = world.objects.ingresses["shop/a"]
         ingress?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
         world.objects.set(ingress, at: "shop/a")
-        #expect(!world.objects.needsTranslation && world.objects.changedServices == ["shop/web"])
+        #expect(world.objects.changes.isEmpty && world.objects.changedServices == ["shop/web"])
     }
 
     @Test("of a Secret only certificates and hashes of passwords are kept")

@@ -59,6 +59,7 @@ extension World {
         _ = try write()
         for (key, service) in objects.services where service.metadata.labels != nil {
             objects.services[key]?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
+            objects.changes.concernGateways = true
         }
         _ = try write()
         #expect(try write() == [])
@@ -112,7 +113,7 @@ extension World.Outcome {
     var opened: [Listener] { Array(whole.listeners.dropFirst(2)) }
 
     /// Those of the first of them.
-    var gatewayRoutes: [Route] { opened.first?.routes ?? [] }
+    var gatewayRoutes: [Route] { opened.first?.allRoutes ?? [] }
 
     /// Where each of these leads, without the scope of a pool.
     var gatewayTargets: [String] { targets(of: gatewayRoutes).map { String($0.prefix { $0 != "@" }) } }

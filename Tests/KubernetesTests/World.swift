@@ -73,7 +73,7 @@ struct World {
         var writes: [any PendingWrite]
 
         /// Those of the listener with TLS, which has no redirects to itself.
-        var routes: [Route] { whole.listeners[1].routes }
+        var routes: [Route] { whole.listeners[1].allRoutes }
 
         /// Where each leads: to a pool by its name, or to a status.
         var targets: [String] { targets(of: routes) }
@@ -91,13 +91,18 @@ struct World {
     }
 
     mutating func join() -> Outcome {
-        let outcome = translator.translate(objects, for: IngressSite.Listener.all(of: file))
+        let changes = objects.takeChanges()
+        let outcome = translator.translate(objects, after: changes, for: IngressSite.Listener.all(of: file))
         let (whole, faults) = merger.join(outcome.state.parts, to: file, checkRegex: { _ in nil })
         return Outcome(
             whole: whole,
             faults: (outcome.state.faults + faults).map(\.description),
-            ports: Set(outcome.ports.map(\.name)),
+            ports: Set(outcome.ports.map(\.port.name)),
             writes: outcome.writes
         )
     }
+}
+
+extension Listener {
+    var allRoutes: [Route] { Array(routeGroups.joined()) }
 }

@@ -65,6 +65,35 @@ import Testing
         }
     }
 
+    @Test("routes for hosts keep their pools while other containers go, and their counts while their numbers stay")
+    func hosts() async throws {
+        let backends = try ["a", "b", "c", "wide"].map { try Backend.answering(Answer.ok($0)) }
+        let parts = zip(backends, ["a.test, path_prefix: /own", "b.test", "c.test", "'*.test'"]).map { backend, host in
+            container(backend, path: "/").replacing("path_prefix: /}", with: "host: \(host)}")
+        }
+        let containers = try ContainerList(["a": parts[0], "b": parts[1], "c": parts[2], "wide": parts[3]])
+        try await serve(yaml: Self.yaml, stopping: backends, containers: containers.watch) { node in
+            let client = try node.client()
+            func text(_ host: String, _ path: String = "/") throws -> String {
+                try client.exchange("GET \(path) HTTP/1.1\r\nHost: \(host)\r\n\r\n").text
+            }
+            func untilSaid(_ wanted: String, by host: String) async throws {
+                let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+                while try text(host) != wanted {
+                    if ContinuousClock.now > deadline { throw WireError.hang("waiting for \(host) to say \(wanted)") }
+                    try await Task.sleep(for: .milliseconds(2))
+                }
+            }
+            try await untilSaid("wide", by: "a.test")
+            #expect(try [text("A.Test.:80", "/own"), text("b.test"), text("c.test")] == ["a", "b", "c"])
+            try containers.set(["a": parts[0], "b": parts[1], "none": "{}", "wide": parts[3]])
+            try await untilSaid("wide", by: "c.test")
+            #expect(try [text("a.test", "/own"), text("b.test")] == ["a", "b"])
+            let lines = try await node.admin("/metrics").text.split(separator: "\n")
+            #expect(lines.contains { $0.hasPrefix("apus_route_requests_total") && $0.hasSuffix(#"match="b.test"} 2"#) })
+        }
+    }
+
     /// Requests of the first route since the last time that routes were replaced.
     private func routed(by node: RunningNode) async throws -> Int {
         let lines = try await node.admin("/metrics").text.split(separator: "\n")
@@ -86,19 +115,18 @@ import Testing
         }
     }
 
-    @Test("a container that came while a file of the configuration was half written is served once that is whole")
+    @Test("a container that came while the file with its keys was half written is served once that is whole")
     func brokenFile() async throws {
         let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
         defer { directory.remove() }
-        let whole = "HTTP/1.1 404 Not Found\n\nno\n"
-        let page = try directory.write("page.http", whole)
-        let yaml = Self.yaml.replacing(":0\"}}", with: ":0\", error_pages: {404: \(page)}}}")
+        let yaml = Self.yaml + "\nnode: {threads: 1, state_directory: \(directory.path)}"
         let containers = try ContainerList()
         try await serve(yaml: yaml, stopping: [backend], containers: containers.watch) { node in
-            _ = try directory.write("page.http", "HTTP/1.1 4")
-            try containers.set(["a": container(backend, path: "/a")])
+            let key = String(repeating: "A", count: 42) + "E="
+            _ = try directory.write("sticky.key", String(key.prefix(9)))
+            try containers.set(["a": container(backend, path: "/a", pool: ", sticky: {cookie: {}}")])
             try node.warnings.wait("the refusal") { $0.contains { $0.contains("will try again") } }
-            _ = try directory.write("page.http", whole)
+            _ = try directory.write("sticky.key", key + "\n")
             try await until(200, "/a", try node.client())
         }
     }

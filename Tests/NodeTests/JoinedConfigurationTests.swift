@@ -33,7 +33,7 @@ import Testing
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
         let joined = JoinedConfiguration(file, containers.now)
-        #expect(joined.whole.listeners[0].routes.count == 2)
+        #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
         let other = try configuration(Self.file + "docker: {socket: /other.sock, listener: web}")
         #expect(joined.with(other).whole == other)
         #expect(joined.with(other).with(file).whole == joined.whole)
@@ -47,7 +47,7 @@ import Testing
         let file = try configuration(Self.file + "docker: {listener: web}")
         containers.fail("gives no answer")
         let joined = JoinedConfiguration(file, containers.now)
-        #expect(joined.whole.listeners[0].routes.count == 2)
+        #expect(joined.whole.listeners[0].routeGroups.joined().count == 2)
         #expect(joined.faults.map(\.description) == ["docker: warning: gives no answer"])
     }
 }

@@ -84,7 +84,16 @@ def main():
     begin, last = time.monotonic(), f"app{(10 * SECONDS - 1) % COUNT}.test"
     is_applied = until(lambda: pods[0].get(last).status == 301)
     expect(f"the last one is in force after {time.monotonic() - begin:.1f} s", is_applied)
-    time.sleep(5)
+
+    def replace(number):
+        """Deletes an Ingress, and makes it again half a second later."""
+        name = f"app{COUNT // 2 + number // 10 * 5 + number % 5}"
+        if number % 10 < 5:
+            plane.ask("DELETE", f"{INGRESSES.format('many')}/{name}")
+        else:
+            plane.ingress("many", name, f"{name}.test", [("/", name)])
+
+    compare(pods[0], "five Ingresses go and five come a second", replace)
     begin = time.monotonic()
     plane.ask("PATCH", f"{INGRESSES.format('many')}/app{COUNT - 1}", annotated)
     is_applied = until(lambda: pods[0].get(f"app{COUNT - 1}.test").status == 301)

@@ -88,21 +88,23 @@ package final class ClusterSide: @unchecked Sendable {
     }
 
     /// Sets the pools, at the start and after a reload, and gives them what is known of the cluster.
-    package func setPools(_ supervisors: [PoolSupervisor]) {
-        let before = Dictionary(
-            self.supervisors.map { ($0.shared.settings.name, $0) },
-            uniquingKeysWith: { first, _ in first }
-        )
-        self.supervisors = supervisors
-        self.reported.set(supervisors)
-        self.checked = supervisors.filter { $0.shared.pool.healthCheck != nil }
-        self.owners.removeAll(keepingCapacity: true)
-        self.pools = [:]
-        for (pool, supervisor) in supervisors.enumerated() {
+    package func setPools(_ patch: ListPatch<PoolSupervisor>) {
+        let (displaced, coming) = (patch.displaced(in: self.supervisors), patch.changes.map(\.element))
+        let before = Dictionary(displaced.map { ($0.shared.settings.name, $0) }) { first, _ in first }
+        patch.apply(to: &self.supervisors)
+        self.reported.set(patch)
+        if (displaced + coming).contains(where: { $0.shared.pool.healthCheck != nil }) {
+            self.checked = self.supervisors.filter { $0.shared.pool.healthCheck != nil }
+        }
+        for supervisor in displaced {
+            self.pools[ClusterKeys.pool(supervisor.shared.settings.name)] = nil
+            for key in supervisor.roster.keys { self.owners[key] = nil }
+        }
+        for (pool, supervisor) in patch.changes {
             self.pools[self.reported.pools[pool].key] = pool
             for key in supervisor.roster.keys { self.owners[key] = pool }
         }
-        for supervisor in supervisors {
+        for supervisor in coming {
             let old = before[supervisor.shared.settings.name]
             // A supervisor that was here before already has the members and the decisions.
             guard old !== supervisor else { continue }

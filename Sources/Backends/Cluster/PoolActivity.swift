@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Balancing
 import Gossip
 import Synchronization
@@ -85,9 +86,11 @@ struct ReportedPools {
     private var starts: [(counts: Int, rate: Int)]?
 
     /// What is known of pools that stay is kept.
-    mutating func set(_ supervisors: [PoolSupervisor]) {
-        let known = Dictionary(self.pools.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
-        self.pools = supervisors.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }
+    mutating func set(_ patch: ListPatch<PoolSupervisor>) {
+        guard !patch.changes.isEmpty || patch.count != self.pools.count else { return }
+        let displaced = patch.displaced(in: self.pools)
+        let known = Dictionary(displaced.map { (ObjectIdentifier($0.activity), $0) }) { first, _ in first }
+        patch.map { known[ObjectIdentifier($0.shared.activity)] ?? ReportedPool($0) }.apply(to: &self.pools)
         self.starts = nil
     }
 

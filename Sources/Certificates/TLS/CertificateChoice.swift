@@ -1,5 +1,4 @@
 package import HTTPWire
-import NIOSSL
 
 /// Chooses which of a listener's certificates a client gets: the first for the name that it asks for whose key it can use.
 package final class CertificateChoice: Sendable {
@@ -82,12 +81,5 @@ package struct ShownCertificate {
             self.isLastElsewhere = self.choice.isElsewhere(String(decoding: host, as: UTF8.self), than: self.place)
         }
         return self.isLastElsewhere
-    }
-}
-
-extension Identity {
-    fileprivate var keyKind: KeyKinds {
-        let key = try? self.chain.first?.extractPublicKey()
-        return KeyKinds(publicKey: (try? key?.toSPKIBytes()) ?? [])
     }
 }

@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Base
+import HTTPWire
 import NIOSSL
 
 /// A certificate with its chain and its key, read from its files.
@@ -14,6 +15,7 @@ package struct Identity: Sendable {
     var names: [String]
     /// Until when, in seconds since 1970.
     package let notAfter: Int
+    let keyKind: KeyKinds
 
     /// Reads the files; blocks.
     ///
@@ -24,7 +26,7 @@ package struct Identity: Sendable {
         self.key = try Self.key(of: files.key)
         guard let leaf = self.chain.first else { throw Self.noCertificate(files.certificate) }
         self.names = leaf.hostNames
-        self.notAfter = Int(leaf.notValidAfter)
+        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
         try self.checkThatKeyBelongs()
     }
 
@@ -47,7 +49,7 @@ package struct Identity: Sendable {
         self.key = key
         let addresses = leaf.addresses
         self.names = addresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + addresses
-        self.notAfter = Int(leaf.notValidAfter)
+        (self.notAfter, self.keyKind) = (Int(leaf.notValidAfter), leaf.keyKind)
         do { try self.checkThatKeyBelongs() } catch { return nil }
     }
 
@@ -106,6 +108,8 @@ package struct Identity: Sendable {
 }
 
 extension NIOSSLCertificate {
+    fileprivate var keyKind: KeyKinds { KeyKinds(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? []) }
+
     /// Subject alternative names that are DNS names, lower case: those alone say which host it is for (RFC 9525).
     var alternativeHostNames: [String] {
         self._subjectAlternativeNames().filter { $0.nameType == .dnsName }

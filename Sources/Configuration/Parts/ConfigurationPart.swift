@@ -55,9 +55,31 @@ package struct ConfigurationPart: Sendable, Equatable {
         }
     }
 
+    package var age: PartAge { PartAge(created: created, origin: origin) }
+
     /// What the names of its pools end with.
     var scope: String {
         ownScope ?? Names.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+    }
+}
+
+/// Sorts parts: the oldest first, and those of one second by their origins.
+package struct PartAge: Comparable, Sendable {
+    var created: Int
+    var origin: String
+
+    package static func < (one: Self, other: Self) -> Bool {
+        (one.created, one.origin) < (other.created, other.origin)
+    }
+}
+
+/// Parts by their origins.
+package typealias PartTable = ShardedTable<ConfigurationPart>
+
+extension PartTable {
+    package init(_ parts: [ConfigurationPart]) {
+        self.init()
+        for part in parts { self[part.origin] = part }
     }
 }
 
@@ -68,14 +90,14 @@ package enum PartSource: String, Sendable, CaseIterable {
 
 /// All that one source adds now.
 package struct SourceState: Sendable, Equatable {
-    package var parts: [ConfigurationPart]
+    package var parts: PartTable
     /// What the source has left out, and what to do about each.
     package var faults: [PartFault]
     /// Why the source cannot tell of changes; nil while it can.
     package var trouble: String?
 
     package init(parts: [ConfigurationPart] = [], faults: [PartFault] = [], trouble: String? = nil) {
-        (self.parts, self.faults, self.trouble) = (parts, faults, trouble)
+        (self.parts, self.faults, self.trouble) = (PartTable(parts), faults, trouble)
     }
 }
 

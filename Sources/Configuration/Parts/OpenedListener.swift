@@ -12,9 +12,10 @@ package struct OpenedListener: Sendable, Equatable {
         (self.name, self.model, self.port, self.certificates) = (name, model, port, certificates)
     }
 
-    func made(like model: Listener, routes: [Route]) -> Listener {
+    /// The listener without routes.
+    func made(like model: Listener) -> Listener {
         var listener = model
-        (listener.name, listener.routes, listener.socket) = (name, routes, nil)
+        (listener.name, listener.routes, listener.added, listener.socket) = (name, [], [], nil)
         let host = if case .ip(let host, _)? = model.address { host } else { "0.0.0.0" }
         listener.address = .ip(host, port: port)
         // Answers would offer HTTP/3 on a port that clients do not reach.

@@ -18,3 +18,11 @@ package struct PartFault: Sendable, Hashable, CustomStringConvertible {
         "\(origin): \(isWarning ? "warning" : "error"): \(path.isEmpty ? "" : path + ": ")\(message)"
     }
 }
+
+/// A fault, with the age of its object, by which faults are listed.
+struct AgedFault: Equatable {
+    var age: PartAge
+    var fault: PartFault
+
+    init(_ fault: PartFault, of part: ConfigurationPart) { (age, self.fault) = (part.age, fault) }
+}

@@ -161,10 +161,10 @@ extension Listener.TLS {
 }
 
 extension Listener {
-    /// Has certificates ordered for the hosts of all routes, where the file says so; gives what is wrong with that.
-    mutating func certifyRoutes(except unordered: Set<Route.Host>) -> String? {
+    /// Has certificates ordered for the hosts of its routes and for further ones, where the file says so; gives what is wrong with that.
+    mutating func certifyRoutes(and added: [Route.Host]) -> String? {
         guard tls?.followsRoutes == true else { return nil }
-        let names = routes.flatMap(\.match.hosts).filter { !unordered.contains($0) }.certifiable
+        let names = (routes.flatMap(\.match.hosts) + added).certifiable
         let limit = TLS.automaticLimit
         tls?.automatic = Array(names.prefix(limit))
         return names.count > limit

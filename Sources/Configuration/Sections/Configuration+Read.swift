@@ -57,7 +57,7 @@ extension Configuration {
             listeners: listeners.map {
                 $0.listener.answeringAuthorities(certificates != nil).traced(by: traces)
             },
-            pools: pools,
+            pools: ChunkedList(pools),
             health: health,
             admin: admin,
             adminAccess: written?.access ?? AdminAccess(),

@@ -8,7 +8,7 @@ struct IdentityConditions {
 
     /// Warns of each condition that all requests meet alike; `field`: The listener's.
     func check(_ listener: Listener, _ field: Field) {
-        let hidden = Set(listener.hiddenHeaders)
+        let hidden = Set(listener.routes.hiddenHeaders)
         guard !hidden.isEmpty, let list = field.entry("routes") else { return }
         let fields = list.list(of: "routes", limit: .max)
         // Where a route is wrong, that is told first.

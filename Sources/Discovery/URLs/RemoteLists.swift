@@ -40,7 +40,7 @@ final class RemoteLists: Sendable {
     /// - Returns: Those that are to be fetched in another way from now on.
     func apply(_ configuration: Configuration) -> [RemotePlace] {
         var lists: [RemotePlace: Pool.RemoteList] = [:]
-        for pool in configuration.pools {
+        for pool in configuration.filePools {
             for case .url(let list) in pool.sources.map(\.kind) {
                 lists[RemotePlace(pool: pool.name, name: list.name)] = list
             }

@@ -4,6 +4,12 @@ import ApusConfiguration
 ///
 /// It remembers what each route was made of, and translates only those again of which something has changed.
 struct GatewayTranslator: Sendable {
+    struct Outcome {
+        var added = Contribution()
+        /// See ``Translation/writes``.
+        var writes: [any PendingWrite] = []
+    }
+
     /// A route as it was translated; an object, so that the tables of two translations have it in common.
     private final class Translated: Sendable {
         let route: ServedRoute
@@ -37,12 +43,9 @@ struct GatewayTranslator: Sendable {
         (self.source, self.settings, self.checks) = (source, settings, checks)
     }
 
-    /// Adds to what the Ingresses give; `listeners`: Those that get the routes of Ingresses.
-    mutating func translate(
-        _ objects: KnownObjects,
-        for listeners: [IngressSite.Listener],
-        into outcome: inout IngressTranslator.Outcome
-    ) {
+    /// `listeners`: Those that get the routes of Ingresses.
+    mutating func translate(_ objects: KnownObjects, for listeners: [IngressSite.Listener]) -> Outcome {
+        var outcome = Outcome()
         let grants = GrantBook(objects)
         let classes = objects.gatewayClasses.filter { $0.value.spec.controllerName == settings.controller }
         for own in classes.values.sorted(by: { $0.metadata.name < $1.metadata.name }) {
@@ -64,13 +67,14 @@ struct GatewayTranslator: Sendable {
         let byKey = Dictionary(gateways.map { ($0.object.metadata.key, $0) }) { first, _ in first }
         translateRoutes(in: objects, grants, for: byKey, into: &outcome)
         for gateway in gateways {
-            outcome.state.parts.append(gateway.part)
-            outcome.state.faults += gateway.faults
+            outcome.added.parts.append(gateway.part)
+            outcome.added.faults += gateway.faults
             outcome.writes.append(
                 StatusWrite<Gateway>(gateway.status, of: gateway.object.metadata, by: settings.controller)
             )
         }
         outcome.writes += services.changes
+        return outcome
     }
 
     // MARK: Gateways
@@ -121,7 +125,7 @@ struct GatewayTranslator: Sendable {
         in objects: KnownObjects,
         _ grants: GrantBook,
         for gateways: [String: ServedGateway],
-        into outcome: inout IngressTranslator.Outcome
+        into outcome: inout Outcome
     ) {
         let remembered = known
         known = Dictionary(minimumCapacity: remembered.count)
@@ -186,15 +190,15 @@ struct GatewayTranslator: Sendable {
     }
 
     /// Adds what a route gives, and returns its status for each parent.
-    private func add(_ translated: Translated, with parents: [Parent], to outcome: inout IngressTranslator.Outcome)
+    private func add(_ translated: Translated, with parents: [Parent], to outcome: inout Outcome)
         -> [RouteStatus.Parent]
     {
         let (route, site) = (translated.route, translated.site)
-        if !route.places.isEmpty { outcome.state.parts.append(site.part) }
-        outcome.ports.formUnion(site.ports)
+        if !route.places.isEmpty { outcome.added.parts.append(site.part) }
+        outcome.added.ports += site.ports
         let unresolved = route.unresolved
         let flaws = parents.map { (path: "gateway \($0.reference.name)", flaw: $0.refusal) } + [("", unresolved)]
-        outcome.state.faults +=
+        outcome.added.faults +=
             site.faults
             + flaws.compactMap { path, flaw in
                 flaw.map { PartFault(origin: route.origin, path: path, message: $0.message) }

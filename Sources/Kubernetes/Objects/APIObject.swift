@@ -16,7 +16,7 @@ protocol APIObject: Codable, Equatable, Sendable {
 }
 
 extension APIObject {
-    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) { objects.needsTranslation = true }
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) { objects.changes.concernAll = true }
 
     /// The path of the objects of a namespace, or of all.
     static func path(in namespace: String? = nil) -> String {
@@ -73,6 +73,20 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     }
 }
 
+/// The changes of objects by which routes, pools or certificates may be others.
+struct ObjectChanges: Equatable, Sendable {
+    /// Whether any Ingress and any object of Gateway API may be translated in another way.
+    var concernAll = false
+    var concernGateways = false
+    /// Keys of the objects that came, changed or went.
+    var ingresses: Set<String> = []
+    var services: Set<String> = []
+    var secrets: Set<String> = []
+    var namespaces: Set<String> = []
+
+    var isEmpty: Bool { self == Self() }
+}
+
 /// All objects that a node knows, and what their changes have left to do.
 struct KnownObjects: Sendable {
     var ingresses: [String: Ingress] = [:]
@@ -90,10 +104,15 @@ struct KnownObjects: Sendable {
     var grants: [String: ReferenceGrant] = [:]
     /// By the key of a Service, those of its EndpointSlices.
     var slicesOfServices: [String: Set<String>] = [:]
-    /// Whether routes, pools or certificates may have changed.
-    var needsTranslation = false
+    var changes = ObjectChanges()
     /// Keys of the Services whose backends may have changed.
     var changedServices: Set<String> = []
+
+    /// The changes since the last call.
+    mutating func takeChanges() -> ObjectChanges {
+        defer { changes = ObjectChanges() }
+        return changes
+    }
 
     /// Keeps an object, or with nil forgets it.
     mutating func set<Object: APIObject>(_ new: Object?, at key: String) {

@@ -53,9 +53,12 @@ struct ServiceObject: APIObject {
     func port(_ wanted: Ingress.Port) -> NamedPort? { offer.port(wanted) }
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
-        if let key = (new ?? old)?.metadata.key { objects.changedServices.insert(key) }
-        let isOfGateway = (new ?? old)?.metadata.labels?[GatewayServices.modelLabel] != nil
-        if old?.spec != new?.spec || isOfGateway { objects.needsTranslation = true }
+        guard let metadata = (new ?? old)?.metadata else { return }
+        objects.changedServices.insert(metadata.key)
+        if old?.spec != new?.spec { objects.changes.services.insert(metadata.key) }
+        if old?.spec != new?.spec || metadata.labels?[GatewayServices.modelLabel] != nil {
+            objects.changes.concernGateways = true
+        }
     }
 }
 
@@ -133,6 +136,11 @@ struct Secret: APIObject {
     /// In Base64: only certificates, keys and hashes of passwords, so that other secrets do not stay in memory.
     private var data: [String: String]?
 
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        if let key = (new ?? old)?.metadata.key { objects.changes.secrets.insert(key) }
+        objects.changes.concernGateways = true
+    }
+
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
@@ -167,6 +175,11 @@ struct Namespace: APIObject {
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.namespaces }
 
     var metadata: ObjectMetadata
+
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        if let key = (new ?? old)?.metadata.key { objects.changes.namespaces.insert(key) }
+        objects.changes.concernGateways = true
+    }
 
     private struct Labelled: Decodable { var labels: [String: String]? }
 

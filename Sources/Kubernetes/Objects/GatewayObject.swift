@@ -42,7 +42,7 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     }
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
-        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.needsTranslation = true }
+        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.changes.concernGateways = true }
     }
 }
 

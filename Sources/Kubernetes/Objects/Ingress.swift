@@ -54,7 +54,7 @@ struct Ingress: APIObject {
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         if let old, let new, old.isSame(as: new) { return }
-        objects.needsTranslation = true
+        if let key = (new ?? old)?.metadata.key { objects.changes.ingresses.insert(key) }
     }
 }
 

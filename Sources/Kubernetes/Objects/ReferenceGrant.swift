@@ -7,6 +7,10 @@ struct ReferenceGrant: APIObject {
     var metadata: ObjectMetadata
     var spec: Spec
 
+    static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
+        objects.changes.concernGateways = true
+    }
+
     struct Spec: Codable, Equatable {
         var from: [User]
         var to: [Target]

@@ -1,15 +1,16 @@
 import ApusConfiguration
 
 /// Knows which Ingresses have which host, and so what each has to know of the others.
+///
+/// It knows the truth of a host if it is given all Ingresses that name that host or the wildcard above it.
 struct HostBook {
     /// The oldest first.
-    let ingresses: [ServedIngress]
+    private let ingresses: [ServedIngress]
     private let source: KubernetesSource
     private var facts: [String: HostFacts] = [:]
     /// By host, the indices of the Ingresses that may use it, and of canaries that name it.
     private var users: [String: [Int]] = [:]
     private var canaries: [String: [Int]] = [:]
-    private var hasWiderRoutes = false
 
     init(_ all: [ServedIngress], source: KubernetesSource) {
         let ages = all.map { ($0.created, $0.key) }
@@ -23,7 +24,7 @@ struct HostBook {
         }
         // A rule goes before an alias, however old that is.
         for (index, served) in ingresses.enumerated() where !served.isCanary {
-            for alias in served.aliases + [served.twin].compactMap(\.self) where facts[alias] == nil {
+            for alias in served.furtherHosts where facts[alias] == nil {
                 add(alias, as: served.hosts[0], of: index)
             }
         }
@@ -43,18 +44,20 @@ struct HostBook {
         known.hasRoot = known.hasRoot || served.paths.contains { $0.host == named && $0.isRoot }
         facts[host] = known
         users[host, default: []].append(index)
-        if host.isEmpty || host.hasPrefix("*") { hasWiderRoutes = true }
     }
+
+    static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
 
     /// The namespace that keeps a host to itself, also by an older wildcard; nil where this one may use it.
     private func otherOwner(of host: String, than namespace: String) -> String? {
         guard source.hasExclusiveHosts else { return nil }
-        let owner = (facts[host] ?? (host.isEmpty ? nil : facts["*" + host.drop { $0 != "." }]))?.owner
+        let owner = (facts[host] ?? (host.isEmpty ? nil : facts[Self.wildcard(above: host)]))?.owner
         return owner == namespace ? nil : owner
     }
 
     /// All but Services and Secrets.
-    func surroundings(of served: ServedIngress, defaults: IngressDefaults) -> IngressSurroundings {
+    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool, defaults: IngressDefaults) -> IngressSurroundings
+    {
         var surroundings = IngressSurroundings(served: served, hasWiderRoutes: hasWiderRoutes, defaults: defaults)
         guard !served.isCanary else {
             surroundings.hasMain = served.paths.contains { path in
@@ -72,10 +75,10 @@ struct HostBook {
                 }
             }
         }
-        for alias in served.aliases + [served.twin].compactMap(\.self) where facts[alias]?.first == served.key {
+        for alias in served.furtherHosts where facts[alias]?.first == served.key {
             surroundings.hosts[alias] = facts[alias]
         }
-        if let url = (served.authURL ?? defaults.values["global-auth-url"]).flatMap(ServiceURL.init) {
+        if let url = served.authService(defaults: defaults) {
             surroundings.authService = service(at: url, for: served)
         }
         return surroundings

@@ -76,7 +76,10 @@ package struct IngressReview {
             let source = file.kubernetes
         else { preconditionFailure("the least configuration for Kubernetes is refused") }
         var (translator, merger) = (IngressTranslator(source, knowsAll: false, checkRegex: checkRegex), PartMerger())
-        let outcome = translator.translate(objects, for: IngressSite.Listener.all(of: file))
+        var outcome = Translation()
+        let (changes, listeners) = (ObjectChanges(concernAll: true), IngressSite.Listener.all(of: file))
+        translator.translate(objects, after: changes, for: listeners, into: &outcome)
+        outcome.finish()
         let faults = outcome.state.faults + merger.join(outcome.state.parts, to: file, checkRegex: checkRegex).faults
         let byOrigin = Dictionary(grouping: faults, by: \.origin)
         let served = outcome.served.map { Finding(name: $0, faults: byOrigin["ingress \($0)"] ?? []) }

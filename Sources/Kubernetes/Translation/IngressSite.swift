@@ -4,13 +4,6 @@ import Import
 
 /// Translates one Ingress into routes, pools and certificates, by the rules of ingress-nginx.
 final class IngressSite {
-    struct Outcome: Sendable {
-        var part: ConfigurationPart
-        var faults: [PartFault]
-        /// What its pools need the backends of.
-        var ports: [ServicePort]
-    }
-
     /// A listener that gets the routes.
     struct Listener: Equatable, Sendable {
         var name: String
@@ -43,7 +36,7 @@ final class IngressSite {
         )
     }
 
-    func translate(for listeners: [Listener]) -> Outcome {
+    func translate(for listeners: [Listener]) -> Contribution {
         annotations.review()
         var settings = Settings()
         if served.isCanary {
@@ -68,7 +61,7 @@ final class IngressSite {
             for pool in securedPools { part.backendTrust[pool] = trust }
         }
         addCertificates(to: &part, canOrder: listeners.contains(where: \.ordersCertificates))
-        return Outcome(part: part, faults: annotations.faults, ports: Array(ports.values))
+        return Contribution(parts: [part], faults: annotations.faults, ports: Array(ports.values))
     }
 
     /// A name of at most so many bytes, which stays different from those of other texts.

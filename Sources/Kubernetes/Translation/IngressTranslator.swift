@@ -2,27 +2,13 @@ import ApusConfiguration
 
 /// Makes parts of the configuration of all Ingresses that are served.
 ///
-/// It remembers what each was made of, and translates only those again of which something has changed.
+/// It remembers what each was made of, and looks only at those again that share a host with one that has changed.
 struct IngressTranslator: Sendable {
-    /// What all objects add.
-    struct Outcome: Sendable {
-        var state = SourceState()
-        /// What the pools need the backends of.
-        var ports: Set<ServicePort> = []
-        /// Keys of the Ingresses that are served.
-        var served: [String] = []
-        /// The statuses of the objects of Gateway API, and the changes of the Gateways' Services.
-        var writes: [any PendingWrite] = []
-    }
-
-    /// An Ingress as it was translated; an object, so that the tables of two translations have it in common.
-    private final class Translated: Sendable {
-        let surroundings: IngressSurroundings
-        let site: IngressSite.Outcome
-
-        init(_ surroundings: IngressSurroundings, _ site: IngressSite.Outcome) {
-            (self.surroundings, self.site) = (surroundings, site)
-        }
+    private struct Translated: Sendable {
+        /// Nil until it is translated.
+        var surroundings: IngressSurroundings?
+        var served: ServedIngress
+        var added = Contribution()
     }
 
     private let source: KubernetesSource
@@ -32,55 +18,97 @@ struct IngressTranslator: Sendable {
     private let checkRegex: @Sendable (String) -> String?
     /// By key.
     private var known: [String: Translated] = [:]
+    private var index = IngressIndex()
     private var listeners: [IngressSite.Listener] = []
+    private var defaults = IngressDefaults()
+    private var ofOperator = Contribution()
 
     init(_ source: KubernetesSource, knowsAll: Bool = true, checkRegex: @escaping @Sendable (String) -> String?) {
         (self.source, self.knowsAll, self.checkRegex) = (source, knowsAll, checkRegex)
     }
 
-    /// `listeners`: Those that get the routes.
-    mutating func translate(_ objects: KnownObjects, for listeners: [IngressSite.Listener]) -> Outcome {
-        let remembered = known
-        let reusable = listeners == self.listeners ? remembered : [:]
-        (known, self.listeners) = (Dictionary(minimumCapacity: remembered.count), listeners)
-        let all = objects.ingresses.lazy.filter { [source] in source.serves($0.value, in: objects) }
-            .map { key, ingress in
-                remembered[key].flatMap {
-                    $0.surroundings.served.ingress.isSame(as: ingress) ? $0.surroundings.served : nil
-                }
-                    ?? ServedIngress(ingress)
-            }
-        let book = HostBook(Array(all), source: source)
-        var outcome = operatorsParts(objects)
-        let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
-        outcome.state.parts.reserveCapacity(outcome.state.parts.count + book.ingresses.count)
-        for served in book.ingresses {
-            var surroundings = book.surroundings(of: served, defaults: defaults)
-            if knowsAll { surroundings.lookUp(in: objects) }
-            let translated =
-                reusable[served.key].flatMap { $0.surroundings == surroundings ? $0 : nil }
-                ?? Translated(surroundings, self.site(of: surroundings))
-            known[served.key] = translated
-            let site = translated.site
-            outcome.state.parts.append(site.part)
-            outcome.state.faults += site.faults
-            outcome.ports.formUnion(site.ports)
-            outcome.served.append(served.key)
+    /// Brings what the Ingresses add up to date.
+    ///
+    /// `changes`: Those since the last call. `listeners`: Those that get the routes.
+    mutating func translate(
+        _ objects: KnownObjects,
+        after changes: ObjectChanges,
+        for listeners: [IngressSite.Listener],
+        into translation: inout Translation
+    ) {
+        let (hadWiderRoutes, hasOtherListeners) = (index.hasWiderRoutes, listeners != self.listeners)
+        self.listeners = listeners
+        if changes.concernAll {
+            defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
+            index = IngressIndex(defaults: defaults)
+            for translated in known.values { index.add(translated.served) }
         }
-        return outcome
+        if changes.concernAll || source.defaultCertificate.map(changes.secrets.contains) == true {
+            let added = operatorsParts(objects)
+            translation.replace(ofOperator, by: added, named: "operator", rank: .operators)
+            ofOperator = added
+        }
+        var hosts: Set<String> = []
+        for key in keys(concernedBy: changes, in: objects) {
+            hosts.formUnion(update(key, from: objects, in: &translation))
+        }
+        let stale =
+            index.hasWiderRoutes != hadWiderRoutes
+            ? Set(known.keys) : index.keys(of: hosts.flatMap { [.ownHost($0), .otherHost($0)] })
+        let ingresses = stale.compactMap { known[$0]?.served }
+        let needed = ingresses.flatMap { $0.allHosts + index.otherHosts(of: $0) }.map(IngressIndex.Subject.ownHost)
+        let book = HostBook(index.keys(of: needed).compactMap { known[$0]?.served }, source: source)
+        for served in ingresses {
+            var surroundings = book.surroundings(of: served, hasWiderRoutes: index.hasWiderRoutes, defaults: defaults)
+            if knowsAll { surroundings.lookUp(in: objects) }
+            guard let former = known[served.key], hasOtherListeners || former.surroundings != surroundings else {
+                continue
+            }
+            let added = site(of: surroundings)
+            translation.replace(former.added, by: added, named: served.key, rank: .ingress(added.parts[0].age))
+            known[served.key] = Translated(surroundings: surroundings, served: served, added: added)
+        }
+    }
+
+    /// Keys of the Ingresses that have changed, or whose Services, Secrets or namespaces have.
+    private func keys(concernedBy changes: ObjectChanges, in objects: KnownObjects) -> Set<String> {
+        guard !changes.concernAll else { return Set(objects.ingresses.keys).union(known.keys) }
+        let subjects = changes.services.map(IngressIndex.Subject.service) + changes.secrets.map { .secret($0) }
+        let keys = changes.ingresses.union(index.keys(of: subjects))
+        guard source.namespaceSelector != nil, !changes.namespaces.isEmpty else { return keys }
+        return keys.union(objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.home) }.keys)
+    }
+
+    /// Notes what an Ingress is now, if it is served; returns the hosts that it has and had.
+    private mutating func update(_ key: String, from objects: KnownObjects, in translation: inout Translation)
+        -> [String]
+    {
+        let former = known[key]
+        let ingress = objects.ingresses[key].flatMap { source.serves($0, in: objects) ? $0 : nil }
+        if let former, let ingress, former.served.ingress.isSame(as: ingress) { return former.served.allHosts }
+        if let former { index.remove(former.served) }
+        let served = ingress.map(ServedIngress.init)
+        known[key] = served.map { Translated(served: $0, added: former?.added ?? Contribution()) }
+        translation.served[key] = served?.key
+        if let served {
+            index.add(served)
+        } else if let former {
+            translation.replace(former.added, by: Contribution(), named: key, rank: .operators)
+        }
+        return (former?.served.allHosts ?? []) + (served?.allHosts ?? [])
     }
 
     /// Translates one Ingress; canaries that would close its routes are left out, and told so.
-    private func site(of surroundings: IngressSurroundings) -> IngressSite.Outcome {
+    private func site(of surroundings: IngressSurroundings) -> Contribution {
         let site = IngressSite(surroundings, source: source).translate(for: listeners)
         let names = listeners.map(\.name)
         guard !surroundings.canaries.isEmpty,
-            let error = site.part.errors(onListeners: names, checkRegex: checkRegex).first
+            let error = site.parts[0].errors(onListeners: names, checkRegex: checkRegex).first
         else { return site }
         var alone = surroundings
         alone.canaries = []
         var plain = IngressSite(alone, source: source).translate(for: listeners)
-        guard plain.part.errors(onListeners: names, checkRegex: checkRegex).isEmpty else { return site }
+        guard plain.parts[0].errors(onListeners: names, checkRegex: checkRegex).isEmpty else { return site }
         plain.faults += surroundings.canaries.map { canary in
             PartFault(origin: canary.origin, path: "canary", message: "gets no requests: \(error.textForAuthor)")
         }
@@ -88,23 +116,23 @@ struct IngressTranslator: Sendable {
     }
 
     /// What the objects add that the node's own configuration names.
-    private func operatorsParts(_ objects: KnownObjects) -> Outcome {
-        var outcome = Outcome()
+    private func operatorsParts(_ objects: KnownObjects) -> Contribution {
+        var outcome = Contribution()
         if let map = source.configMap.flatMap({ objects.configMaps[$0] }) {
             let (part, faults) = IngressDefaults.part(of: map, listeners: listeners.map(\.name))
-            outcome.state = SourceState(parts: [part], faults: faults)
+            outcome = Contribution(parts: [part], faults: faults)
         }
         guard let key = source.defaultCertificate else { return outcome }
         let origin = "secret \(key)"
         guard let secret = objects.secrets[key], let chain = secret["tls.crt"], let own = secret["tls.key"] else {
             let message = "is missing, or has no tls.crt and tls.key; a certificate of the node's own is shown"
-            outcome.state.faults.append(PartFault(origin: origin, path: "", message: message, isWarning: true))
+            outcome.faults.append(PartFault(origin: origin, path: "", message: message, isWarning: true))
             return outcome
         }
         var part = ConfigurationPart(origin: origin, created: 0, settings: Settings())
         part.source = .kubernetes
         part.certificates = [SuppliedCertificate(name: "default \(origin)", chain: chain, key: own, hosts: [])]
-        outcome.state.parts.append(part)
+        outcome.parts.append(part)
         return outcome
     }
 }
@@ -128,15 +156,10 @@ extension IngressSurroundings {
     /// Finds the Services and Secrets that the Ingress refers to, in its own namespace alone.
     fileprivate mutating func lookUp(in objects: KnownObjects) {
         var (services, secrets) = ([String: ServiceObject.Offer](), [String: Secret]())
-        let own = [served.ingress.spec.defaultBackend].compactMap(\.self)
-        for backend in own + ([served] + canaries).flatMap({ $0.paths.map(\.backend) }) {
-            guard let name = backend.service?.name else { continue }
-            services[name] = objects.services["\(served.namespace)/\(name)"]?.offer
+        for name in ([served] + canaries).flatMap(\.services) {
+            services[name] = objects.services[served.key(of: name)]?.offer
         }
-        for name in served.secrets {
-            secrets[name] =
-                objects.secrets[name.hasPrefix(served.namespace + "/") ? name : "\(served.namespace)/\(name)"]
-        }
+        for name in served.secrets { secrets[name] = objects.secrets[served.key(of: name)] }
         (self.services, self.secrets) = (services, secrets)
     }
 }

@@ -4,17 +4,34 @@ import ApusConfiguration
 struct ObjectTranslator: Sendable {
     private var ingresses: IngressTranslator
     private var gateways: GatewayTranslator?
+    private var ofGateways = Contribution()
+    private var translation = Translation()
+    /// Nil before the first translation.
+    private var listeners: [IngressSite.Listener]?
 
     init(_ source: KubernetesSource, checks: IngressController.Checks) {
         ingresses = IngressTranslator(source, checkRegex: checks.regex)
         gateways = GatewayTranslator(source, checks: checks)
     }
 
-    /// `listeners`: Those of the file that get the routes of Ingresses.
-    mutating func translate(_ objects: KnownObjects, for listeners: [IngressSite.Listener]) -> IngressTranslator.Outcome
+    /// What all objects add now.
+    ///
+    /// `changes`: Those since the last call. `listeners`: Those of the file that get the routes of Ingresses.
+    mutating func translate(
+        _ objects: KnownObjects,
+        after changes: ObjectChanges,
+        for listeners: [IngressSite.Listener]
+    )
+        -> Translation
     {
-        var outcome = ingresses.translate(objects, for: listeners)
-        gateways?.translate(objects, for: listeners, into: &outcome)
-        return outcome
+        var changes = changes
+        if listeners != self.listeners { (changes.concernAll, self.listeners) = (true, listeners) }
+        ingresses.translate(objects, after: changes, for: listeners, into: &translation)
+        if changes.concernAll || changes.concernGateways, let outcome = gateways?.translate(objects, for: listeners) {
+            translation.replace(ofGateways, by: outcome.added, named: "gateways", rank: .gateways)
+            (ofGateways, translation.writes) = (outcome.added, outcome.writes)
+        }
+        translation.finish()
+        return translation
     }
 }

@@ -2,7 +2,7 @@ import ApusConfiguration
 import Base
 import Import
 
-/// An Ingress of the class that is served, with what others need to know of it; an object, since each translation sorts all.
+/// An Ingress of the class that is served, with what others need to know of it; an object, since several tables have it.
 final class ServedIngress: Equatable, Sendable {
     /// One path of one host.
     struct Path: Equatable {
@@ -48,6 +48,14 @@ final class ServedIngress: Equatable, Sendable {
 
     var namespace: String { ingress.metadata.namespace ?? "default" }
     var origin: String { "ingress \(key)" }
+    /// Its aliases and its twin.
+    var furtherHosts: [String] { aliases + [twin].compactMap(\.self) }
+    var allHosts: [String] { hosts + furtherHosts }
+
+    /// The names of the Services that it leads to.
+    var services: [String] {
+        ([ingress.spec.defaultBackend].compactMap(\.self) + paths.map(\.backend)).compactMap { $0.service?.name }
+    }
 
     init(_ written: Ingress) {
         var ingress = written
@@ -88,10 +96,18 @@ final class ServedIngress: Equatable, Sendable {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
     }
 
+    /// The key of a Service or Secret that it names, which is always one of its own namespace.
+    func key(of name: String) -> String { name.hasPrefix(namespace + "/") ? name : "\(namespace)/\(name)" }
+
+    /// The service that is asked who gets in; nil for none.
+    func authService(defaults: IngressDefaults) -> ServiceURL? {
+        (authURL ?? defaults.values["global-auth-url"]).flatMap(ServiceURL.init)
+    }
+
     /// Its entry of `tls` for a host; one without hosts is for all.
     func tls(for host: String) -> Ingress.TLS? {
         guard let entries = ingress.spec.tls, !host.isEmpty else { return nil }
-        let wildcard = "*" + host.drop { $0 != "." }
+        let wildcard = HostBook.wildcard(above: host)
         return entries.first { $0.hosts?.contains(host) == true }
             ?? entries.first { $0.hosts?.contains(wildcard) == true } ?? entries.first { $0.hosts?.isEmpty != false }
     }

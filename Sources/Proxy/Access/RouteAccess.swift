@@ -44,7 +44,7 @@ final class RouteAccess: Sendable {
             case .token(let tokens): .proof(try TokenGate(tokens, findings: findings))
             case .service(let service): .service(try AuthService(service))
             case .openID(let rules):
-                if let gate = try signIns?.gate(rules, for: route.match.hosts, findings: findings) {
+                if let gate = try signIns?.gate(rules, findings: findings) {
                     .signIn(gate)
                 } else {
                     throw TLSFault("openid", "has no keys for its cookies")
@@ -72,6 +72,8 @@ extension CrossOriginRules {
 extension LoopListener {
     /// The access rules of one of the listener's routes; nil when it has none.
     func access(by route: RouteActions) -> RouteAccess? {
-        self.settings.access.isEmpty ? nil : self.settings.access[route.place]
+        let place = route.place
+        return self.settings.access.isEmpty || self.settings.access[place.group].isEmpty
+            ? nil : self.settings.access[place.group][place.index]
     }
 }

@@ -168,8 +168,8 @@ final class Exchange {
     ) -> Destination {
         let listener = self.connection.listener
         if found.isMatch {
-            listener.metrics.countRoute(found.index)
-            if self.span != nil { Spans.follow(self, by: found.index) }
+            listener.routeCounts.count(found.place)
+            if self.span != nil { Spans.follow(self, by: found.place) }
         }
         switch found.target {
         case .pool(let index):
@@ -177,7 +177,8 @@ final class Exchange {
             self.usePool(listener.pools[index])
             return .pool(Forwarding())
         case .none: return self.refusal(by: search.postponed, raw).map { .refusal($0) } ?? .nobody(.noRoute)
-        case .actions(let index): return self.follow(listener.settings.router.actions[index], search, token, raw)
+        case .actions(let index, let group):
+            return self.follow(listener.settings.router.actions(index, group: group), search, token, raw)
         case .body: return BodyRouting.hold(self, raw, search)
         case .unresolved, .unclear: return self.refuseUnclear(self.view(raw))
         }

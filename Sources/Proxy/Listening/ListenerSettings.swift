@@ -10,9 +10,10 @@ import Routing
 /// A listener's configuration in the form the event loops read, built once.
 struct ListenerSettings: Sendable {
     let name: String
+    let routes: ListenerRoutes
+    /// That of ``routes``, as are ``access`` and ``signIns``, but for the node's own requests.
     var router: Router
-    /// By route, its access rules; empty where no route has any.
-    var access: [RouteAccess?]
+    var access: [[RouteAccess?]]
     /// Nil where no listener of the node has `openid`.
     var signIns: SignInGates?
     /// What pages of other origins may do where there is no route; nil where nothing says it.
@@ -86,8 +87,8 @@ struct ListenerSettings: Sendable {
         let proven: FieldNames
 
         /// Nil where there are none.
-        init?(_ listener: Listener) {
-            (self.hidden, self.proven) = (FieldNames(listener.hiddenHeaders), FieldNames(listener.identityHeaders))
+        init?(_ needs: ListenerRoutes.Needs) {
+            (self.hidden, self.proven) = (FieldNames(needs.hiddenHeaders), FieldNames(needs.identityHeaders))
             if self.hidden.isEmpty && self.proven.isEmpty { return nil }
         }
     }
@@ -99,10 +100,10 @@ struct ListenerSettings: Sendable {
         let holdForAll: Bool
 
         /// Nil where there are none.
-        init?(_ listener: Listener) {
+        init?(_ listener: Listener, _ needs: ListenerRoutes.Needs) {
             guard let cors = listener.crossOrigin else { return nil }
             self.rules = CrossOriginRules(cors)
-            self.holdForAll = listener.routes.allSatisfy { $0.crossOrigin == cors }
+            self.holdForAll = !needs.hasOwnOrigins
         }
     }
 
@@ -144,13 +145,15 @@ struct ListenerSettings: Sendable {
     ///   - tls: The TLS settings of its connections.
     ///   - limits: Nil for a listener that shares nothing with others.
     ///   - loopIdentity: What stands for the node in ``LoopMark``.
+    ///   - former: See ``ListenerRoutes``.
     /// - Throws: What is wrong with a route.
     init(
         _ listener: Listener,
         fallbackHost: String,
         tls: ListenerTLS?,
         limits: Limits? = nil,
-        loopIdentity: String = "apus"
+        loopIdentity: String = "apus",
+        former: ListenerRoutes? = nil
     ) throws {
         self.name = listener.name
         self.loopMark = FixedText(LoopMark.place(node: loopIdentity, listener: listener.name))
@@ -160,24 +163,16 @@ struct ListenerSettings: Sendable {
         let maker = limits.maker(for: listener)
         self.bans = maker.bans
         self.arrivalLimits = ArrivalLimits(listener, maker: maker)
-        self.challenges = ChallengeResponder(limits.issued, listener: listener)
+        let routes = try ListenerRoutes(listener, limiters: maker, limits: limits, former: former)
+        (self.routes, self.router, self.access, self.signIns) = (routes, routes.router, routes.access, routes.signIns)
+        let needs = routes.needs
+        self.challenges = ChallengeResponder(limits.issued, listener: listener, isRouted: needs.namesChallenges)
         self.gate = RequestGate(listener, maker: maker, limits: limits)
         self.traces = TraceSettings(listener)
         self.maps = limits.maps
-        let shelf = PageShelf()
-        self.answers = try AnswerRules(listener.answers, shelf: shelf)
-        self.router = try Router(
-            listener.routes,
-            limiters: maker,
-            answers: listener.answers,
-            shelf: shelf,
-            countsPaths: listener.countsPaths
-        )
-        var signIns = SignInGates(limits.signIns)
-        let access = try listener.routes.map { try RouteAccess($0, findings: limits.findings, signIns: &signIns) }
-        (self.access, self.signIns) = (access.contains { $0 != nil } ? access : [], signIns)
-        self.origins = OpenOrigins(listener)
-        self.identity = IdentityNames(listener)
+        self.answers = try AnswerRules(listener.answers, shelf: routes.shelf)
+        self.origins = OpenOrigins(listener, needs)
+        self.identity = IdentityNames(needs)
         self.streamRouter = listener.streams.map { StreamRouter($0) }
         let head = listener.limits
         self.headLimits = HeadLimits(headerSize: head.headerSize, headerFields: head.headerFields)
@@ -195,11 +190,10 @@ struct ListenerSettings: Sendable {
         self.upgrades = UpgradeProtocols(listener.upgrades)
         self.tls = tls
         self.speaksHTTP2 = listener.http2
-        let takesTunnels = listener.routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
         self.http2 = HTTP2Configuration(
             serving: self.headLimits,
             streams: head.concurrentStreams,
-            takesTunnels: takesTunnels
+            takesTunnels: needs.takesTunnels
         )
         let handshakes = listener.tls?.handshakes ?? .defaults
         self.http3 = HTTP3Configuration(listener, limits: self.headLimits)
@@ -207,8 +201,7 @@ struct ListenerSettings: Sendable {
         self.asksForCertificates = listener.tls?.clientCertificates != nil
         self.strictTransport = listener.tls?.hsts.map { Array($0.fieldValue.utf8) }
         self.sessions = SessionSettings(listener)
-        let parameters = listener.routes.compactMap { $0.authentication?.tokenParameter }
-        self.tokenParameters = parameters.isEmpty ? nil : Set(parameters.map { Array($0.utf8) })
+        self.tokenParameters = needs.tokenParameters.isEmpty ? nil : Set(needs.tokenParameters.map { Array($0.utf8) })
     }
 }
 

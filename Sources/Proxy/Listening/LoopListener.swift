@@ -12,7 +12,7 @@ final class LoopListener: @unchecked Sendable {
     /// It is read field by field: a copy counts references to all that it has, up to thirty objects that event loops share.
     var settings: ListenerSettings {
         didSet {
-            self.metrics.forgetRoutes()
+            self.routeCounts.replace(oldValue.routes, by: self.settings.routes)
             self.proven = self.settings.identity.map { ProvenFields($0.hidden) }
         }
     }
@@ -25,6 +25,7 @@ final class LoopListener: @unchecked Sendable {
     /// Whether a reload has removed it: connections that are left end with their next answer.
     var isRemoved = false
     var metrics = ListenerMetrics()
+    var routeCounts = RouteCounts()
     /// Whether its requests have a line in the access log; false for those that the node sends itself.
     var isLogged = true
     var handshakes = HandshakeQueue()
@@ -42,6 +43,13 @@ final class LoopListener: @unchecked Sendable {
     }
 
     var name: String { self.settings.name }
+
+    /// Its metrics with the counts of its routes.
+    var reportedMetrics: ListenerMetrics {
+        var metrics = self.metrics
+        metrics.routes = self.routeCounts.all(of: self.settings.routes)
+        return metrics
+    }
 }
 
 extension LoopListener {

@@ -18,6 +18,7 @@ struct OpenListener: Sendable {
     var address: SocketAddress
     /// What its connections use for TLS; shared by all sockets of one listener.
     var tls: ListenerTLS?
+    var routes: ListenerRoutes
     /// The limits on its connections and requests; shared by all sockets of one listener as well.
     var slots: ListenerSlots
     /// Accepts its connections; nil once it was told to stop.
@@ -141,6 +142,7 @@ extension ProxyServer {
                 isInherited: bound.socket.isInherited,
                 address: bound.socket.localAddress,
                 tls: bound.settings.tls,
+                routes: bound.settings.routes,
                 slots: bound.settings.slots,
                 acceptor: acceptor,
                 entrances: entrances,

@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Balancing
 import Base
@@ -118,17 +119,22 @@ final class Worker: @unchecked Sendable {
     /// Client connections and sessions of UDP open now.
     var clientCount: Int { self.connectionCount + self.streams.count + (self.datagrams?.sessionCount ?? 0) }
 
-    /// Replaces the pools.
+    /// Replaces pools, and the settings of all listeners, whose routes refer to pools by index.
     ///
     /// A pool that is the same object goes on as it is; another of the same name takes over the counts and the waiting requests.
-    /// Exchanges finish on the pool they began on. `snapshots`: Those of the pools that are new.
-    func apply(_ pools: [PoolShared], snapshots: [ObjectIdentifier: PoolSnapshot]) {
-        let present = Set(pools.lazy.map { ObjectIdentifier($0) })
+    /// Exchanges finish on the pool they began on. `snapshots`: Those of the pools that are new. `settings`: By the listener's old
+    /// name.
+    func apply(
+        _ pools: ListPatch<PoolShared>,
+        snapshots: [ObjectIdentifier: PoolSnapshot],
+        settings: [String: ListenerSettings] = [:]
+    ) {
+        let staying = Set(pools.changes.map { ObjectIdentifier($0.element) })
         var (old, new) = ([String: LoopPool](), [String: LoopPool]())
-        for key in self.poolsByShared.keys.filter({ !present.contains($0) }) {
-            if let pool = self.poolsByShared.removeValue(forKey: key) { old[pool.settings.name] = pool }
+        for pool in pools.displaced(in: self.pools) where !staying.contains(ObjectIdentifier(pool.shared)) {
+            old[pool.settings.name] = self.poolsByShared.removeValue(forKey: ObjectIdentifier(pool.shared))
         }
-        self.pools = pools.map { shared in
+        let patch = pools.map { shared in
             if let known = self.pool(of: shared) { return known }
             let (key, name) = (ObjectIdentifier(shared), shared.settings.name)
             guard let snapshot = snapshots[key] else { preconditionFailure("a new pool has no snapshot") }
@@ -136,14 +142,17 @@ final class Worker: @unchecked Sendable {
             (self.poolsByShared[key], new[name]) = (pool, pool)
             return pool
         }
-        // Routes refer to pools by index, so each listener keeps the order that its routes were made for.
-        for listener in self.listeners where !new.isEmpty {
+        if !patch.changes.isEmpty || patch.count != self.pools.count { patch.apply(to: &self.pools) }
+        self.apply(settings)
+        // These keep the order that their routes were made for.
+        for listener in self.listeners where listener.isRemoved && !new.isEmpty {
             listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
         }
         for (name, pool) in old { pool.retire(successor: new[name]) }
         for pool in new.values { pool.leaveDeadBackends() }
-        self.streams.apply(new)
-        for listener in self.listeners { listener.streamCounters.keep(self.pools) }
+        if !old.isEmpty { self.streams.apply(new) }
+        let filePools = Array(self.pools.prefix { $0.shared.pool.origin == nil })
+        for listener in self.listeners { listener.streamCounters.keep(filePools) }
     }
 
     /// Nil for a pool that a reload has replaced.
@@ -157,9 +166,7 @@ final class Worker: @unchecked Sendable {
 
     /// Gives listeners new settings, and forgets those that `settings` has nothing for once their connections are gone;
     /// until then these go on with the routes and the pools that they had.
-    ///
-    /// `settings`: By the listener's old name.
-    func apply(_ settings: [String: ListenerSettings]) {
+    private func apply(_ settings: [String: ListenerSettings]) {
         for listener in self.listeners {
             guard !listener.isRemoved, let new = settings[listener.name] else {
                 listener.isRemoved = true
@@ -194,6 +201,7 @@ final class Worker: @unchecked Sendable {
     /// Certificate files have changed: listeners check whom they trust, and pools stop using connections made with other files.
     func certificatesChanged(of pools: [BackendTLS]) {
         for listener in self.listeners { listener.renewTrust() }
+        guard !pools.isEmpty else { return }
         for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.renewConnections() }
     }
 

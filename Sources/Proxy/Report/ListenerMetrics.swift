@@ -30,20 +30,12 @@ struct ListenerMetrics: Sendable {
     /// Redirects and fixed answers of routes, by status.
     private(set) var answers: [Int: UInt64] = [:]
 
-    /// Requests by the index of the route that they matched.
-    private(set) var routes: [UInt64] = []
-
-    /// Counts a request that a route matched.
-    mutating func countRoute(_ index: Int) {
-        while self.routes.count <= index { self.routes.append(0) }
-        self.routes[index] &+= 1
-    }
+    /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
+    var routes: [UInt64] = []
 
     mutating func countPackets(_ count: Int, _ outcome: QUICOutcome) {
         self.packets[outcome.rawValue] &+= UInt64(count)
     }
-
-    mutating func forgetRoutes() { self.routes = [] }
 
     /// Counts an answer that a route gave.
     mutating func countAnswer(status: Int) { self.answers[status, default: 0] &+= 1 }

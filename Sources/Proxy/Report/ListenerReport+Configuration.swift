@@ -13,7 +13,7 @@ extension ListenerReport {
             listener.streams.map { routes in
                 routes.map { RouteReport(match: $0.summary, target: pools[$0.pool], limit: nil) }
             }
-            ?? listener.routes.map { route in
+            ?? listener.routeGroups.joined().map { route in
                 let target = route.destination(pools: pools)
                 let limit = Self.limits(route.rateLimit, route.clientLimit)
                 return RouteReport(match: route.match.summary, target: target, limit: limit)

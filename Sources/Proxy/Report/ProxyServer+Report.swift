@@ -100,7 +100,7 @@ extension ProxyServer {
                 return Pool(name: pool.settings.name, metrics: metrics, former: former, backends: backends)
             }
             let listeners = only == nil ? worker.listeners : []
-            self.listeners = listeners.map { ($0.name, $0.metrics, $0.streamCounters.totals) }
+            self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
             self.exchanges = worker.exchangeCount
         }
     }

@@ -15,15 +15,17 @@ struct ChallengeResponder: Sendable {
     private let isRouted: Bool
 
     /// What answers at a listener; nil for one to which authorities do not come.
-    init?(_ issued: IssuedCertificates?, listener: Listener) {
+    init?(_ issued: IssuedCertificates?, listener: Listener, isRouted: Bool) {
         guard let issued, listener.answersAuthorities else { return nil }
-        self.issued = issued
-        self.isRouted = listener.routes.contains { route in
-            switch route.match.path {
-            case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
-            case .regex(let pattern): pattern.contains("acme-challenge")
-            case nil: false
-            }
+        (self.issued, self.isRouted) = (issued, isRouted)
+    }
+
+    /// Whether a route names the path.
+    static func isNamed(by route: Route) -> Bool {
+        switch route.match.path {
+        case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
+        case .regex(let pattern): pattern.contains("acme-challenge")
+        case nil: false
         }
     }
 

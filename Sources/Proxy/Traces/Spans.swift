@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Base
 import EventLoops
@@ -77,18 +78,20 @@ enum Spans {
 
     // MARK: Meanwhile
 
-    /// Notes the route, by its index among the listener's; it may leave its requests without spans.
-    static func follow(_ exchange: Exchange, by index: Int) {
-        let routes = exchange.connection.listener.settings.traces?.routes ?? []
-        guard index < routes.count, let route = routes[index] else {
+    /// Notes the route; it may leave its requests without spans.
+    static func follow(_ exchange: Exchange, by place: RoutePlace) {
+        // The node's own requests have a route that their listener may lack.
+        guard let (route, number) = exchange.connection.listener.settings.routes.route(at: place) else { return }
+        guard route.isTraced else {
             exchange.span = nil
             return
         }
         guard var span = exchange.span.take() else { return }
         if span.isRecorded {
-            span.paths = route.paths
-            if !route.paths.isEmpty { span.add("http.route", route.paths) }
-            span.add("apus.route", route.number)
+            span.paths = route.match.path?.label ?? ""
+            if !span.paths.isEmpty { span.add("http.route", span.paths) }
+            // As metrics have it.
+            span.add("apus.route", "\(number)")
         }
         exchange.span = span
     }

@@ -1,9 +1,9 @@
-import ApusConfiguration
+package import ApusConfiguration
 
 /// Prepares the texts and settings of a listener's routes, once for all that differ only in their hosts and their pool.
 ///
 /// Thousands of routes that a source makes by the same rules have few such differences.
-struct PreparedRoutes {
+package struct PreparedRoutes {
     typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
 
     /// What routes differ in most often.
@@ -19,7 +19,7 @@ struct PreparedRoutes {
     /// The last route with each key.
     private var known: [Key: (route: Route, prepared: Prepared)] = [:]
 
-    init(answers: Answers, shelf: PageShelf) { (self.answers, self.shelf) = (answers, shelf) }
+    package init(answers: Answers, shelf: PageShelf) { (self.answers, self.shelf) = (answers, shelf) }
 
     mutating func prepare(_ route: Route) throws(PageFault) -> Prepared {
         var route = route

@@ -14,8 +14,7 @@ package final class RouteActions: Sendable {
         case respond(PreparedAnswer)
     }
 
-    /// The route's index among those of its listener.
-    package let place: Int
+    package let place: RoutePlace
     /// Where requests go, apart from those for files.
     package let target: Target
     /// Answers requests for which it has a file; nil for none.
@@ -33,12 +32,11 @@ package final class RouteActions: Sendable {
     /// Whether others than the listener's routes decide by the path.
     let hasPathJudge: Bool
 
-    init(_ route: Route, at place: Int, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
+    init(_ route: Route, at place: RoutePlace, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
         self.place = place
         self.hasPathJudge = route.hasPathJudge
-        self.limits =
-            limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: route.countedAs ?? "\(place)")
-            ?? []
+        let name = route.countedAs ?? "\(place.index)"
+        self.limits = limiters?.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: name) ?? []
         self.files = route.files.map { ServedFolder($0) }
         self.hasOnlyFiles = route.hasOnlyFiles
         self.target =

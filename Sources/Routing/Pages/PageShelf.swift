@@ -1,22 +1,23 @@
 package import ApusConfiguration
 import Base
 import HTTPWire
+import Synchronization
 
 /// Reads the files of error pages, and keeps each for all routes that use it.
 ///
 /// Blocks, so never on an event loop.
-package final class PageShelf {
+package final class PageShelf: Sendable {
     /// The most bytes of a page: enough for embedded pictures.
     static let sizeMax = 1 << 20
 
-    private var pages: [String: PageText] = [:]
+    private let pages = Mutex<[String: PageText]>([:])
 
     package init() {}
 
     func page(at path: String, as format: Answers.ErrorPage.Format) throws(PageFault) -> PageText {
-        if let page = self.pages[path] { return page }
+        if let page = self.pages.withLock({ $0[path] }) { return page }
         let page = try Self.read(path, as: format)
-        self.pages[path] = page
+        self.pages.withLock { $0[path] = page }
         return page
     }
 

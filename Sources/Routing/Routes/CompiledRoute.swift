@@ -33,8 +33,7 @@ struct CompiledRoute: Sendable {
     }
 
     let target: RouteTarget
-    /// Its index among the routes of the listener.
-    let index: Int
+    let place: RoutePlace
     /// Clients that the route does not apply to: those with TLS where true, those without where false; nil for none.
     ///
     /// A client that is redirected to the scheme it has used already would be redirected for ever.
@@ -53,10 +52,10 @@ struct CompiledRoute: Sendable {
     /// Looked at when all else matches; nil for none.
     let body: BodyCondition?
 
-    /// Compiles the route at `index` that leads to `target`; `places` is given the parts of requests that it looks at.
-    init(_ route: Route, at index: Int, target: RouteTarget, places: inout PlaceBook) throws {
+    /// Compiles the route at `place` that leads to `target`; `places` is given the parts of requests that it looks at.
+    init(_ route: Route, at place: RoutePlace, target: RouteTarget, places: inout PlaceBook) throws {
         self.target = target
-        self.index = index
+        self.place = place
         self.sparesSecure = route.schemeItLeadsTo.map { $0 == "https" }
         self.body = try route.match.body.map { try BodyCondition($0, &places) }
         self.client = route.match.client.map { ClientCondition($0) }
@@ -98,9 +97,9 @@ struct CompiledRoute: Sendable {
 
     /// The target of a route whose other conditions hold; nil when the body does not match.
     func find(_ request: RoutedRequest) -> FoundRoute? {
-        guard let condition = self.body else { return FoundRoute(target: self.target, index: self.index) }
+        guard let condition = self.body else { return FoundRoute(target: self.target, place: self.place) }
         switch condition.verdict(request) {
-        case .matches: return FoundRoute(target: self.target, index: self.index)
+        case .matches: return FoundRoute(target: self.target, place: self.place)
         case .fails: return nil
         case .unknown: return FoundRoute(target: .body)
         }

@@ -5,8 +5,8 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
     case none
     /// A route leads to a pool and does nothing else.
     case pool(Int)
-    /// A route does more: the index of its ``RouteActions``.
-    case actions(Int)
+    /// A route does more: the index of its ``RouteActions`` in its group.
+    case actions(Int32, group: Int32 = 0)
     /// Whether a route matches depends on the body, which has to be read first.
     case body
     /// The path has segments `.` or `..` that have to be resolved first.
@@ -15,11 +15,19 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
     case unclear
 }
 
+/// Which of a listener's routes one is.
+package struct RoutePlace: BitwiseCopyable {
+    /// See ``Router/groups``.
+    package var group: Int
+    /// Among the routes of that group.
+    package var index: Int
+}
+
 /// The target that the router found, and the route that leads there.
 package struct FoundRoute: BitwiseCopyable {
     package var target: RouteTarget
-    /// The route's index among those of the listener; 0 where none matches yet.
-    package var index = 0
+    /// Means nothing where none matches yet.
+    package var place = RoutePlace(group: 0, index: 0)
 
     @inlinable
     package var isMatch: Bool {

@@ -5,60 +5,35 @@ import HTTPWire
 package final class Router: Sendable {
     /// Set when one route without conditions is all there is.
     private let onlyTarget: RouteTarget?
-    /// All routes by host and path.
-    let table: RouteIndex
-    /// What routes do beyond naming a pool, addressed by ``RouteTarget/actions(_:)``.
-    package let actions: [RouteActions]
+    /// As `Listener.routeGroups` has them.
+    package let groups: [CompiledGroup]
     /// Whether any route changes the fields that clients see.
     package let changesAnswers: Bool
     /// Whether anybody decides by the path: then segments `.` and `..` are resolved first.
     package let looksAtPath: Bool
     /// Whether a limit of the listener counts requests by their paths.
     private let countsPaths: Bool
-    /// The places in cookies, queries and bodies that the routes look at.
-    private let places: RequestPlaces
     /// Bytes of a body at most that any route looks at.
     package let bodyLimit: Int
 
-    /// Compiles routes.
-    ///
-    /// - Parameters:
-    ///   - routes: As configured.
-    ///   - limiters: Makes their limits on clients; nil leaves them without.
-    ///   - answers: The answer rules of their listener.
-    ///   - shelf: Reads their pages.
-    ///   - countsPaths: Whether a limit of the listener counts requests by their paths.
-    /// - Throws: ``RegularExpression/Failure``, which a checked configuration does not lead to, or ``PageFault``.
-    package init(
-        _ routes: [Route],
-        limiters: RateLimiterMaker? = nil,
-        answers: Answers = .defaults,
-        shelf: PageShelf = PageShelf(),
-        countsPaths: Bool = false
-    ) throws {
-        var actions: [RouteActions] = []
-        var places = PlaceBook()
-        var known = PreparedRoutes(answers: answers, shelf: shelf)
-        let compiled = try routes.indices.map { index in
-            let route = routes[index].withoutOtherPaths
-            if let pool = route.plainPool {
-                return try CompiledRoute(route, at: index, target: .pool(pool), places: &places)
-            }
-            actions.append(RouteActions(route, at: index, limiters: limiters, prepared: try known.prepare(route)))
-            return try CompiledRoute(route, at: index, target: .actions(actions.count - 1), places: &places)
-        }
-        self.actions = actions
-        self.places = RequestPlaces(places)
-        self.changesAnswers =
-            actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.crossOrigin != nil }
-        self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
-        self.countsPaths = countsPaths
-        self.looksAtPath = countsPaths || routes.contains { $0.looksAtPath }
-        let takesAll =
-            routes.first?.match.isUnconditional == true && compiled.first?.sparesSecure == nil && !self.looksAtPath
-        self.onlyTarget = takesAll ? compiled.first?.target : nil
-        self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+    /// `countsPaths`: Whether a limit of the listener counts requests by their paths.
+    package init(groups: [CompiledGroup], countsPaths: Bool) {
+        (self.groups, self.countsPaths) = (groups, countsPaths)
+        self.changesAnswers = groups.contains { $0.changesAnswers }
+        self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
+        self.looksAtPath = countsPaths || groups.contains { $0.looksAtPath }
+        self.onlyTarget = self.looksAtPath ? nil : groups[0].targetOfAll
     }
+
+    /// Compiles routes that have no limits on clients, and no answer rules of a listener.
+    package convenience init(_ routes: [Route], countsPaths: Bool = false) throws {
+        var prepared = PreparedRoutes(answers: .defaults, shelf: PageShelf())
+        let group = try CompiledGroup(routes, group: 0, limiters: nil, prepared: &prepared)
+        self.init(groups: [group], countsPaths: countsPaths)
+    }
+
+    /// What a target stands for that is ``RouteTarget/actions(_:group:)``.
+    package func actions(_ index: Int32, group: Int32) -> RouteActions { self.groups[Int(group)].actions[Int(index)] }
 
     /// Where a request goes; see ``find(_:body:budget:skipsHost:)``.
     package func target(
@@ -77,7 +52,7 @@ package final class Router: Sendable {
     ///   - body: What is known of its body.
     ///   - budget: What looking at the request may cost.
     ///   - skipsHost: Whether what follows two slashes at the path's beginning is taken for a host.
-    /// - Returns: The route's target, and its index.
+    /// - Returns: The route's target, and its place.
     package func find(
         _ request: RequestView,
         body: RequestBodyView,
@@ -85,11 +60,16 @@ package final class Router: Sendable {
         skipsHost: Bool = false
     ) -> FoundRoute {
         if let target = self.onlyTarget { return FoundRoute(target: target) }
-        let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
         let path = skipsHost ? RequestPath.behindHost(request.path) : request.path
         return self.withComparedPath(path) { path in
-            let routed = RoutedRequest(request, path: path, body: body, budget: budget, places: self.places)
-            let found = self.table.find(routed, under: pattern)
+            var found = self.groups[0].find(request, path: path, body: body, budget: budget)
+            if self.groups.count > 1, found.target == .none {
+                let own = 1 + RouteGroup.index(ofHost: request.parser.request.host.slice(of: request.bytes))
+                found = self.groups[own].find(request, path: path, body: body, budget: budget)
+                if found.target == .none {
+                    found = self.groups[self.groups.count - 1].find(request, path: path, body: body, budget: budget)
+                }
+            }
             return budget.leavesHeadUnclear ? FoundRoute(target: .unclear) : found
         }
     }
@@ -97,8 +77,8 @@ package final class Router: Sendable {
     /// Whether others than the routes decide by the path of a request that leads to a target.
     package func hasPathJudge(_ target: RouteTarget) -> Bool {
         if self.countsPaths { return true }
-        guard case .actions(let index) = target else { return false }
-        return self.actions[index].hasPathJudge
+        guard case .actions(let index, let group) = target else { return false }
+        return self.actions(index, group: group).hasPathJudge
     }
 
     /// Calls `find` with the path as routes compare it, unless it is one that backends may take for another.
@@ -112,12 +92,5 @@ package final class Router: Sendable {
             guard let length = RequestPath.write(path, into: compared) else { return FoundRoute(target: .unclear) }
             return find(UnsafeRawBufferPointer(rebasing: compared[..<length]))
         }
-    }
-}
-
-extension Route.Match {
-    fileprivate var isUnconditional: Bool {
-        self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
-            && self.query.isEmpty && self.maps.isEmpty && self.body == nil && self.client == nil
     }
 }

@@ -24,7 +24,7 @@ import Testing
             buckets: BucketTable(sets: 16),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
-        side.setPools([supervisor])
+        side.setPools(ListPatch(all: [supervisor]))
         side.apply(ClusterView(own: members[0].identity, members: members, decisions: []))
         return side
     }
@@ -74,7 +74,7 @@ import Testing
     @Test func a_pool_without_work_is_read_seldom_and_reported_all_the_same() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
         var pools = ReportedPools()
-        pools.set([supervisor])
+        pools.set(ListPatch(all: [supervisor]))
         var time = supervisor.now()
         /// How often it is read in so many gossip intervals.
         func reads(in intervals: Int) -> Int {
@@ -100,7 +100,7 @@ import Testing
             try self.supervisor($0, "keepalive: 1")
         }
         var pools = ReportedPools()
-        pools.set(all)
+        pools.set(ListPatch(all: all))
         func counts() -> [UInt32] {
             pools.read(all, at: all[0].now())
             #expect(pools.counts.map(\.key) == all.flatMap(\.roster.keys) && pools.rates.count == 2)

@@ -34,9 +34,9 @@ import Testing
         let (parts, _) = reader.parts(of: [.web(labels), .web(2, labels)])
         var merger = PartMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let (whole, faults) = merger.join(parts, to: file) { _ in nil }
+        let (whole, faults) = merger.join(PartTable(parts), to: file) { _ in nil }
         try #require(faults.filter { !$0.isWarning } == [], "\(labels)")
-        return whole.listeners[0].routes
+        return whole.listeners[0].allRoutes
     }
 
     @Test func partsCanBeUsedWhateverLabelsSay() async throws {

@@ -23,7 +23,7 @@ struct LabelledSample {
             """
         )
         var merger = PartMerger()
-        #expect(merger.join(parts, to: file, checkRegex: { _ in nil }).faults.filter { !$0.isWarning } == [])
+        #expect(merger.join(PartTable(parts), to: file, checkRegex: { _ in nil }).faults.filter { !$0.isWarning } == [])
     }
 
     /// The only part.

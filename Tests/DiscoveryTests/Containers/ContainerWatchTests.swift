@@ -38,7 +38,7 @@ import Testing
         while !engine.isHeard { await Task.yield() }
         engine.set(Self.element("one"), Self.element("two"))
         for _ in 0..<100 { engine.tell("connect", "start") }
-        #expect(await states.next()?.parts.map(\.origin) == ["container one", "container two"])
+        #expect(await states.next()?.parts.map(\.origin).sorted() == ["container one", "container two"])
         engine.set(Self.element("two"))
         engine.tell("die")
         // A list that was asked for during the burst may still be on its way.

@@ -43,12 +43,13 @@ import Testing
             \(isClustered ? "cluster: {address: \"127.0.0.1:0\", insecure: true}" : "")
             """
         var configuration = try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
-        configuration.pools = (0..<Self.poolCount).map { number in
+        let pools = (0..<Self.poolCount).map { number in
             var pool = configuration.pools[0]
             pool.name = "pool-\(number)"
             pool.backends = Self.backends(number, generation: 0)
             return pool
         }
+        configuration.pools = ChunkedList(pools)
         let server = try ProxyServer(
             configuration: configuration,
             nodeName: "a",

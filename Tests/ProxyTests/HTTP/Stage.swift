@@ -129,6 +129,7 @@ final class Stage {
                 configured: listener,
                 isInherited: false,
                 address: try SocketAddress(ipAddress: "127.0.0.1", port: 80),
+                routes: settings.routes,
                 slots: slots,
                 acceptor: Acceptor()
             )

@@ -136,9 +136,11 @@ import Testing
             limits: .defaults,
             timeouts: .defaults
         )
-        #expect(ChallengeResponder(issued, listener: listener) == nil, "nothing is looked at where none are ordered")
+        let isRouted = listener.routes.contains(where: ChallengeResponder.isNamed(by:))
+        let unused = ChallengeResponder(issued, listener: listener, isRouted: isRouted)
+        #expect(unused == nil, "nothing is looked at where none are ordered")
         listener.answersAuthorities = true
-        return try #require(ChallengeResponder(issued, listener: listener))
+        return try #require(ChallengeResponder(issued, listener: listener, isRouted: isRouted))
     }
 
     private func answer(_ responder: ChallengeResponder, _ path: String) -> String? {

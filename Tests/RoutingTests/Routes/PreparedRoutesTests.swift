@@ -19,7 +19,7 @@ struct PreparedRoutesTests {
 
     @Test("routes for other hosts and pools share their texts and settings, and lead to their own pools")
     func shared() throws {
-        let actions = try Router([route(0), route(1)]).actions
+        let actions = try Router([route(0), route(1)]).groups[0].actions
         #expect(actions[0].templates != nil && actions[0].templates === actions[1].templates)
         #expect(actions[0].settings === actions[1].settings)
         #expect(actions.map { if case .pool(let pool) = $0.target { pool } else { -1 } } == [0, 1])
@@ -33,7 +33,7 @@ struct PreparedRoutesTests {
             { $0.target = .respond(.init()) },
         ]
         for change in changes {
-            let actions = try Router([route(0), route(1, change)]).actions
+            let actions = try Router([route(0), route(1, change)]).groups[0].actions
             #expect(actions[0].templates !== actions[1].templates && actions[0].settings !== actions[1].settings)
         }
     }

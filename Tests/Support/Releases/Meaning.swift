@@ -19,6 +19,9 @@ package enum Meaning {
             if kind.hasPrefix("CopyOnWrite<"), let options = Mirror(reflecting: value).descendant("box", "value") {
                 return self.lines(of: options, at: path)
             }
+            if kind.hasPrefix("ChunkedList<"), let list = value as? any Sequence {
+                return self.lines(ofList: list.map { $0 }, at: "\(path).\(label ?? "")")
+            }
             guard kind.hasPrefix("Boxed<") else {
                 return self.lines(of: value, at: "\(path).\(label ?? "")")
             }

@@ -130,8 +130,8 @@ extension Exchange {
     ) -> Destination {
         let listener = self.connection.listener
         guard listener.settings.tokenParameters != nil, self.parser.request.hasQuery,
-            case .actions(let index) = route.target,
-            let name = listener.access(by: listener.settings.router.actions[index])?.tokenParameter
+            case .actions(let index, let group) = route.target,
+            let name = listener.access(by: listener.settings.router.actions(index, group: group))?.tokenParameter
         else { return goOn(raw, nil) }
         let token = QueryPairs(self.parser.request.query.slice(of: raw)).withFirst(name) { $0.map { Array($0) } }
         guard let token else { return goOn(raw, nil) }

@@ -107,8 +107,8 @@ extension Exchange {
         let budget = self.worker.scanBudget
         budget.renew()
         let target = router.target(for: self.view(raw), body: .unusable, budget: budget)
-        if case .actions(let index) = target {
-            self.use(router.actions[index], raw)
+        if case .actions(let index, let group) = target {
+            self.use(router.actions(index, group: group), raw)
         } else if target == .unresolved {
             _ = ChangedHead.use(.resolved, for: self, raw) { self.useRouteOfRefusal($0) }
         }

@@ -1,0 +1,183 @@
+/// The file's configuration with the pools, routes and certificates of parts.
+///
+/// Pools keep their indices while parts come and go, but for the last ones, which fill the gaps. So the configurations before and after
+/// a change share all that it does not concern.
+struct JoinedParts {
+    /// Pools of a node, the added ones included.
+    private static let poolLimit = 16_384
+
+    let file: Configuration
+    private(set) var configuration: Configuration
+    private(set) var faults: [PartFault] = []
+    /// By the index of their listener.
+    private var routes: [Int: AddedRoutes] = [:]
+    /// By name.
+    private var poolIndices = ShardedTable<Int>()
+    /// By origin: the parts that have faults of their own, and those that have certificates.
+    private var faulty = ShardedTable<ReadPart>()
+    private var certifying = ShardedTable<ReadPart>()
+    /// Why parts are left out as a whole.
+    private var refusals: [AgedFault] = []
+    /// By the index of a listener: that it orders no certificates for some hosts.
+    private var tlsFaults: [Int: PartFault] = [:]
+
+    /// Joins all parts, by their origins.
+    init(_ parts: ShardedTable<ReadPart>, to file: Configuration) {
+        (self.file, configuration) = (file, file)
+        let all = Self.byAge(parts)
+        let open = Set(PartSource.allCases.flatMap(file.listeners(of:)).map(\.name))
+        for (index, listener) in file.listeners.enumerated() where open.contains(listener.name) {
+            routes[index] = AddedRoutes(to: listener, isOpened: false)
+            for fronts in all.compactMap({ $0.content.fronts[listener.name] }) {
+                configuration.listeners[index].acceptProxy += fronts.acceptProxy
+                configuration.listeners[index].trustedProxies += fronts.trustedProxies
+            }
+        }
+        // Their models are complete by now, with the proxies in front of them.
+        let models = configuration.listeners
+        for opened in all.flatMap(\.part.openedListeners).sorted(by: { $0.port < $1.port }) {
+            guard let model = models.first(where: { $0.name == opened.model }) else { continue }
+            let listener = opened.made(like: model)
+            routes[configuration.listeners.count] = AddedRoutes(to: listener, isOpened: true)
+            configuration.listeners.append(listener)
+        }
+        for (index, pool) in file.pools.enumerated() { poolIndices[pool.name] = index }
+        replace([], by: all, among: parts)
+    }
+
+    /// The same with other parts in place of some; nil where all have to be joined anew.
+    ///
+    /// That is so where the listeners themselves change, and while a part is left out as a whole: any other one may make room for it.
+    /// `parts`: All that there are afterwards, by their origins.
+    consuming func replacing(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) -> Self? {
+        let changesListeners = (gone + come).contains { !$0.part.openedListeners.isEmpty || !$0.content.fronts.isEmpty }
+        guard refusals.isEmpty, !changesListeners else { return nil }
+        replace(Self.byAge(gone), by: Self.byAge(come), among: parts)
+        return refusals.isEmpty ? self : nil
+    }
+
+    private static func byAge(_ parts: some Sequence<ReadPart>) -> [ReadPart] {
+        parts.sorted { $0.part.age < $1.part.age }
+    }
+
+    /// Both lists have the oldest first.
+    private mutating func replace(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) {
+        var freed: [String: Int] = [:]
+        for old in gone {
+            for index in Array(routes.keys) { routes[index]?.remove(old) }
+            for pool in old.content.pools { (freed[pool.name], poolIndices[pool.name]) = (poolIndices[pool.name], nil) }
+            (faulty[old.part.origin], certifying[old.part.origin]) = (nil, nil)
+        }
+        for new in come {
+            if !new.content.faults.isEmpty { faulty[new.part.origin] = new }
+            if !new.content.certificates.isEmpty { certifying[new.part.origin] = new }
+            if let reason = refusal(of: new, poolCount: configuration.pools.count - freed.count) {
+                refusals.append(AgedFault(PartFault(origin: new.part.origin, path: "", message: reason), of: new.part))
+                continue
+            }
+            for index in Array(routes.keys) { routes[index]?.add(new) }
+            for pool in new.content.pools {
+                put(pool, at: freed.removeValue(forKey: pool.name) ?? configuration.pools.count)
+            }
+        }
+        closeGaps(at: Array(freed.values), among: parts)
+        if Self.certificates(of: gone) != Self.certificates(of: come) { supplyCertificates() }
+        let hasOtherFaults = updateRoutes()
+        if hasOtherFaults || !refusals.isEmpty || Self.faults(of: gone) != Self.faults(of: come) { listFaults() }
+    }
+
+    /// Why a part is left out as a whole; nil where it is not.
+    private func refusal(of part: ReadPart, poolCount: Int) -> String? {
+        if let pool = part.content.pools.first(where: { poolIndices[$0.name] != nil }) {
+            return "another one has the pool \(pool.name) already; give one of them another name"
+        }
+        guard poolCount + part.content.pools.count <= Self.poolLimit else {
+            return "is left out: a node has at most \(Self.poolLimit) pools"
+        }
+        return routes.values.allSatisfy { $0.hasRoom(for: part) }
+            ? nil : "is left out: a listener has at most \(AddedRoutes.limit) routes"
+    }
+
+    // MARK: Pools
+
+    private mutating func put(_ pool: Pool, at index: Int) {
+        configuration.pools.put(pool, at: index)
+        poolIndices[pool.name] = index
+    }
+
+    /// Moves the last pools to indices that have become free.
+    private mutating func closeGaps(at indices: [Int], among parts: ShardedTable<ReadPart>) {
+        for gap in indices.sorted(by: >) {
+            let last = configuration.pools.count - 1
+            if gap < last {
+                let pool = configuration.pools[last]
+                put(pool, at: gap)
+                if let owner = pool.origin.flatMap({ parts[$0] }) {
+                    for index in Array(routes.keys) { routes[index]?.renumber(owner) }
+                }
+            }
+            configuration.pools.shorten(to: last)
+        }
+    }
+
+    // MARK: Listeners
+
+    /// Gives the listeners their routes; returns whether that may have changed the faults.
+    private mutating func updateRoutes() -> Bool {
+        var hasOtherFaults = false
+        let poolIndices = poolIndices
+        for index in Array(routes.keys) {
+            let differ = routes[index]?.update { name in
+                guard let index = poolIndices[name] else { preconditionFailure("a route's pool was not added") }
+                return index
+            }
+            configuration.listeners[index].added = routes[index]?.groups ?? []
+            if differ?.refusals == true { hasOtherFaults = true }
+            guard differ?.orderedHosts == true else { continue }
+            let hosts = configuration.listeners[index].added.flatMap(\.orderedHosts).sorted { $0.age < $1.age }
+            let origin = "listener \(configuration.listeners[index].name)"
+            let fault = configuration.listeners[index].certifyRoutes(and: hosts.map(\.host)).map {
+                PartFault(origin: origin, path: "tls", message: $0, isWarning: true)
+            }
+            if fault != tlsFaults[index] { (tlsFaults[index], hasOtherFaults) = (fault, true) }
+        }
+        return hasOtherFaults
+    }
+
+    private static func certificates(of parts: [ReadPart]) -> [SuppliedCertificate] {
+        parts.flatMap(\.content.certificates)
+    }
+
+    /// Many objects may name one certificate, which is kept once with the hosts of all.
+    private mutating func supplyCertificates() {
+        var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
+        for certificate in Self.certificates(of: Self.byAge(certifying)) {
+            if let index = indices[certificate.name] {
+                certificates[index].hosts += certificate.hosts
+            } else {
+                indices[certificate.name] = certificates.count
+                certificates.append(certificate)
+            }
+        }
+        for index in file.listeners.indices
+        where file.kubernetes?.listeners.contains(file.listeners[index].name) == true {
+            configuration.listeners[index].tls?.supplied = certificates
+        }
+    }
+
+    // MARK: Faults
+
+    private static func faults(of parts: some Sequence<ReadPart>) -> [AgedFault] {
+        parts.flatMap { read in read.content.faults.map { AgedFault($0, of: read.part) } }
+    }
+
+    private mutating func listFaults() {
+        // Several listeners may refuse a route for the same reason.
+        var seen: Set<PartFault> = []
+        let ofRoutes = configuration.listeners.flatMap { $0.added.flatMap(\.refusals) }.filter {
+            seen.insert($0.fault).inserted
+        }
+        faults = (Self.faults(of: faulty) + refusals + ofRoutes).sorted { $0.age < $1.age }.map(\.fault)
+        faults += tlsFaults.sorted { $0.key < $1.key }.map(\.value)
+    }
+}

@@ -1,0 +1,137 @@
+import ApusConfiguration
+import Routing
+
+/// A listener's routes with all that is made of them, group by group.
+///
+/// When objects outside of the file change, only the groups that have other routes are compiled again.
+final class ListenerRoutes: Sendable {
+    /// What holds for a whole listener because some of its routes ask for it.
+    struct Needs {
+        /// See `[Route].hiddenHeaders`.
+        var hiddenHeaders: Set<String> = []
+        var identityHeaders: Set<String> = []
+        /// Parameters of queries that have tokens.
+        var tokenParameters: Set<String> = []
+        var takesTunnels = false
+        /// Whether a route has other rules for pages of other origins than its listener.
+        var hasOwnOrigins = false
+        /// Whether a route names the path at which certificate authorities ask.
+        var namesChallenges = false
+
+        init() {}
+
+        fileprivate init(_ routes: [Route], of listener: Listener) {
+            (self.hiddenHeaders, self.identityHeaders) = (Set(routes.hiddenHeaders), Set(routes.identityHeaders))
+            self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
+            self.takesTunnels = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
+            self.hasOwnOrigins = routes.contains { $0.crossOrigin != listener.crossOrigin }
+            self.namesChallenges = routes.contains(where: ChallengeResponder.isNamed(by:))
+        }
+
+        fileprivate mutating func add(_ other: Self) {
+            self.hiddenHeaders.formUnion(other.hiddenHeaders)
+            self.identityHeaders.formUnion(other.identityHeaders)
+            self.tokenParameters.formUnion(other.tokenParameters)
+            self.takesTunnels = self.takesTunnels || other.takesTunnels
+            self.hasOwnOrigins = self.hasOwnOrigins || other.hasOwnOrigins
+            self.namesChallenges = self.namesChallenges || other.namesChallenges
+        }
+    }
+
+    private final class Group: Sendable {
+        let compiled: CompiledGroup
+        /// By route, its access rules; empty where no route has any.
+        let access: [RouteAccess?]
+        let signInSites: [SignInGates.Site]
+        let needs: Needs
+
+        init(_ compiled: CompiledGroup, of listener: Listener, findings: ProofCache, signIns: inout SignInGates?) throws
+        {
+            let access = try compiled.routes.map { try RouteAccess($0, findings: findings, signIns: &signIns) }
+            (self.compiled, self.access) = (compiled, access.contains { $0 != nil } ? access : [])
+            self.signInSites = SignInGates.Site.all(of: compiled.routes, access)
+            self.needs = Needs(compiled.routes, of: listener)
+        }
+    }
+
+    let router: Router
+    let needs: Needs
+    /// Nil where no listener of the node has `openid`.
+    let signIns: SignInGates?
+    /// Has the error pages of the listener and of its routes.
+    let shelf: PageShelf
+    /// By group, how many routes all groups before it have.
+    let starts: [Int]
+    private let groups: [Group]
+    /// The listener without all that the groups do not depend on.
+    private let model: Listener
+
+    /// Compiles the routes of a listener; throws what is wrong with one.
+    ///
+    /// `former`: Those before a change for which no files have to be read again; else nil.
+    init(_ listener: Listener, limiters: RateLimiterMaker, limits: ListenerSettings.Limits, former: ListenerRoutes?)
+        throws
+    {
+        var model = listener
+        (model.added, model.tls) = ([], nil)
+        let former = former?.model == model ? former : nil
+        (self.model, self.shelf) = (model, former?.shelf ?? PageShelf())
+        var signIns = former?.signIns ?? SignInGates(limits.signIns)
+        var prepared = PreparedRoutes(answers: listener.answers, shelf: self.shelf)
+        var (groups, needs, starts, count) = ([Group](), Needs(), [Int](), 0)
+        for (index, routes) in listener.routeGroups.enumerated() {
+            if let known = former?.groups.dropFirst(index).first, known.compiled.routes == routes {
+                groups.append(known)
+            } else {
+                let compiled = try CompiledGroup(routes, group: index, limiters: limiters, prepared: &prepared)
+                groups.append(try Group(compiled, of: listener, findings: limits.findings, signIns: &signIns))
+            }
+            needs.add(groups[index].needs)
+            starts.append(count)
+            count += routes.count
+        }
+        signIns?.answer(at: groups.flatMap(\.signInSites))
+        (self.groups, self.needs, self.starts, self.signIns) = (groups, needs, starts, signIns)
+        self.router = Router(groups: groups.map(\.compiled), countsPaths: listener.countsPaths)
+    }
+
+    /// By group and route, the access rules; empty where no route has any, as is each such group's.
+    var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
+
+    /// A route as it is configured, and its number among all of the listener, from 1; nil where there is none.
+    func route(at place: RoutePlace) -> (route: Route, number: Int)? {
+        let routes = self.groups[place.group].compiled.routes
+        return place.index < routes.count ? (routes[place.index], self.starts[place.group] + place.index + 1) : nil
+    }
+}
+
+/// The requests that each of a listener's routes has matched on one event loop.
+struct RouteCounts {
+    /// By group and route, as far as there were any.
+    private var counts: [[UInt64]] = []
+
+    mutating func count(_ place: RoutePlace) {
+        while self.counts.count <= place.group { self.counts.append([]) }
+        while self.counts[place.group].count <= place.index { self.counts[place.group].append(0) }
+        self.counts[place.group][place.index] &+= 1
+    }
+
+    /// Forgets the counts of groups that have been compiled again, or whose routes have other numbers, by which reports know them.
+    mutating func replace(_ old: ListenerRoutes, by new: ListenerRoutes) {
+        self.counts.removeLast(max(0, self.counts.count - new.starts.count))
+        for group in self.counts.indices
+        where old.router.groups[group] !== new.router.groups[group] || old.starts[group] != new.starts[group] {
+            self.counts[group] = []
+        }
+    }
+
+    /// By the index among all routes.
+    func all(of routes: ListenerRoutes) -> [UInt64] {
+        var all: [UInt64] = []
+        for (start, counts) in zip(routes.starts, self.counts) where !counts.isEmpty {
+            all += repeatElement(0, count: start - all.count)
+            all += counts
+        }
+        return all
+    }
+}

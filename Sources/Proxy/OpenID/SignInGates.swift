@@ -1,0 +1,72 @@
+import ApusConfiguration
+import HTTPWire
+import Routing
+
+/// The gates of one listener: routes with the same rules share one.
+struct SignInGates: Sendable {
+    /// A client whose paths the listener answers, and for which hosts.
+    struct Site {
+        fileprivate let steps: SignInSteps
+        /// A set for each group of routes; nil for all hosts.
+        fileprivate var hosts: [Set<Route.Host>]?
+
+        /// One for each client of a group of routes; `access`: The rules of each route.
+        static func all(of routes: [Route], _ access: [RouteAccess?]) -> [Self] {
+            var sites: [Self] = []
+            for (route, rules) in zip(routes, access) {
+                guard case .signIn(let gate)? = rules?.gate else { continue }
+                let index = sites.firstIndex { $0.steps.keeper === gate.steps.keeper } ?? sites.count
+                if index == sites.count { sites.append(Site(steps: gate.steps, hosts: [[]])) }
+                let hosts = route.match.hosts
+                if hosts.isEmpty { sites[index].hosts = nil } else { sites[index].hosts?[0].formUnion(hosts) }
+            }
+            return sites
+        }
+    }
+
+    private let all: SignIns
+    private var gates: [SignInGate] = []
+    /// One for each client.
+    private var sites: [Site] = []
+
+    /// Nil where no listener has `openid`.
+    init?(_ all: SignIns?) {
+        guard let all, all.isUsed else { return nil }
+        self.all = all
+    }
+
+    mutating func gate(_ rules: Route.OpenID, findings: ProofCache) throws -> SignInGate {
+        if let known = self.gates.first(where: { $0.rules == rules }) { return known }
+        let gate = try SignInGate(rules, keeper: self.all.keeper(of: rules.client), findings: findings)
+        self.gates.append(gate)
+        return gate
+    }
+
+    /// Has the listener answer at the sites of all its groups of routes, and at no others.
+    mutating func answer(at sites: [Site]) {
+        self.sites = []
+        for site in sites {
+            guard let index = self.sites.firstIndex(where: { $0.steps.keeper === site.steps.keeper }) else {
+                self.sites.append(site)
+                continue
+            }
+            if let hosts = site.hosts { self.sites[index].hosts? += hosts } else { self.sites[index].hosts = nil }
+        }
+    }
+
+    /// The clients at whose `callback` or `sign_out` a request is; other sites may have such paths of their own.
+    func steps(askedBy request: RequestView) -> [SignInSteps] {
+        var found: [SignInSteps] = []
+        for site in self.sites where site.steps.step(at: request.path) != nil {
+            let name = String(decoding: request.parser.request.host.slice(of: request.bytes), as: UTF8.self)
+                .lowercased()
+            let host = name.hasSuffix(".") ? String(name.dropLast()) : name
+            let patterns = host.indices.filter { host[$0] == "." }.map {
+                Route.Host.wildcard(suffix: String(host[$0...].dropFirst()))
+            }
+            let names = Set(patterns + [.exact(host)])
+            if site.hosts?.contains(where: { !names.isDisjoint(with: $0) }) != false { found.append(site.steps) }
+        }
+        return found
+    }
+}

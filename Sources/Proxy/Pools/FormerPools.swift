@@ -1,0 +1,79 @@
+import ApusConfiguration
+import Backends
+import Health
+import NIOConcurrencyHelpers
+
+/// A reload that changes nothing about a pool but its list of backends.
+struct ListChange: Sendable {
+    let supervisor: PoolSupervisor
+    let backends: [Pool.Backend]
+    /// The old list with the new backends, which are checked meanwhile and get no work yet.
+    let between: [Pool.Backend]
+
+    init(_ supervisor: PoolSupervisor, from old: Pool, to new: Pool) {
+        self.supervisor = supervisor
+        self.backends = new.backends
+        let known = Set(old.backends.map(\.name))
+        let coming = new.backends.filter { !known.contains($0.name) }.map { backend in
+            var backend = backend
+            backend.weight = 0
+            return backend
+        }
+        self.between = old.backends + coming
+    }
+
+    /// Whether backends are checked before they get work.
+    var isChecked: Bool { self.supervisor.shared.pool.healthCheck != nil }
+
+    /// Whether a backend of the new list is usable, or the first results of all of them are there.
+    var canServe: Bool {
+        let names = Set(self.backends.map(\.name))
+        let all = zip(self.supervisor.shared.roster.backends, self.supervisor.shared.states.withLockedValue { $0 })
+        let states = all.filter { names.contains($0.0.name) }.map(\.1)
+        return states.contains(.up) || !states.contains(.unchecked)
+    }
+}
+
+/// The pools that a reload may change or remove, as they are before it.
+struct FormerPools: Sendable {
+    /// The indices of the new pools that the reload looks at; at all others the pools stay as they are.
+    let indices: [Int]
+    private var byName: [String: (pool: Pool, supervisor: PoolSupervisor)] = [:]
+
+    init(_ state: ProxyServer.State, replacedBy pools: ChunkedList<Pool>, cause: ReloadCause) {
+        let present = state.configuration.pools
+        self.indices = cause == .file ? Array(pools.indices) : pools.indices(differingFrom: present)
+        for index in self.indices.filter({ $0 < present.count }) + present.indices.dropFirst(pools.count) {
+            self.byName[present[index].name] = (present[index], state.supervisors[index])
+        }
+    }
+
+    subscript(name: String) -> (pool: Pool, supervisor: PoolSupervisor)? { self.byName[name] }
+
+    /// Their supervisors that are not among these.
+    func supervisors(except staying: [PoolSupervisor]) -> [PoolSupervisor] {
+        let kept = Set(staying.map { ObjectIdentifier($0) })
+        return self.byName.values.map(\.supervisor).filter { !kept.contains(ObjectIdentifier($0)) }
+    }
+
+    /// The pool that a supervisor has now; nil for a new one.
+    func pool(of supervisor: PoolSupervisor) -> Pool? {
+        self[supervisor.shared.settings.name].flatMap { $0.supervisor === supervisor ? $0.pool : nil }
+    }
+
+    /// The supervisor that can go on with a pool; nil when there is none, or when more than the list of backends has changed.
+    ///
+    /// A backend that keeps its name and gets another address cannot be checked beside the old one.
+    func supervisor(for pool: Pool) -> PoolSupervisor? {
+        guard let former = self[pool.name], pool.isSame(as: former.pool) else { return nil }
+        if pool.backends == former.pool.backends { return former.supervisor }
+        let addresses = Dictionary(
+            former.pool.backends.map { ($0.name, $0.address) },
+            uniquingKeysWith: { first, _ in first }
+        )
+        let isMoved = pool.backends.contains { backend in
+            addresses[backend.name].map { $0 != backend.address } ?? false
+        }
+        return isMoved ? nil : former.supervisor
+    }
+}

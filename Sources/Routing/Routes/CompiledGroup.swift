@@ -1,0 +1,64 @@
+package import ApusConfiguration
+import HTTPWire
+
+/// One of a listener's groups of routes (see `Listener.routeGroups`), compiled into tables.
+package final class CompiledGroup: Sendable {
+    /// As configured.
+    package let routes: [Route]
+    /// All routes by host and path.
+    let table: RouteIndex
+    /// What routes do beyond naming a pool, addressed by ``RouteTarget/actions(_:group:)``.
+    let actions: [RouteActions]
+    /// The places in cookies, queries and bodies that the routes look at.
+    let places: RequestPlaces
+    /// The target of a first route without conditions.
+    let targetOfAll: RouteTarget?
+    // See `Router`.
+    let changesAnswers: Bool
+    let looksAtPath: Bool
+    let bodyLimit: Int
+
+    /// Compiles the routes of the group with an index.
+    ///
+    /// `limiters`: Makes their limits on clients; nil leaves them without.
+    ///
+    /// - Throws: ``RegularExpression/Failure``, which a checked configuration does not lead to, or ``PageFault``.
+    package init(_ routes: [Route], group: Int, limiters: RateLimiterMaker?, prepared: inout PreparedRoutes) throws {
+        var actions: [RouteActions] = []
+        var places = PlaceBook()
+        let compiled = try routes.indices.map { index in
+            let (route, place) = (routes[index].withoutOtherPaths, RoutePlace(group: group, index: index))
+            if let pool = route.plainPool {
+                return try CompiledRoute(route, at: place, target: .pool(pool), places: &places)
+            }
+            actions.append(RouteActions(route, at: place, limiters: limiters, prepared: try prepared.prepare(route)))
+            let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
+            return try CompiledRoute(route, at: place, target: target, places: &places)
+        }
+        (self.routes, self.actions, self.places) = (routes, actions, RequestPlaces(places))
+        self.changesAnswers =
+            actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.crossOrigin != nil }
+        self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
+        self.looksAtPath = routes.contains { $0.looksAtPath }
+        let takesAll = routes.first?.match.isUnconditional == true && compiled.first?.sparesSecure == nil
+        self.targetOfAll = takesAll ? compiled.first?.target : nil
+        self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+    }
+
+    /// The first of its routes that matches a request; `path`: As it is compared.
+    func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: ScanBudget)
+        -> FoundRoute
+    {
+        guard !self.routes.isEmpty else { return FoundRoute(target: .none) }
+        let pattern = self.table.pattern(for: request.parser.request.host.slice(of: request.bytes))
+        let routed = RoutedRequest(request, path: path, body: body, budget: budget, places: self.places)
+        return self.table.find(routed, under: pattern)
+    }
+}
+
+extension Route.Match {
+    fileprivate var isUnconditional: Bool {
+        self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
+            && self.query.isEmpty && self.maps.isEmpty && self.body == nil && self.client == nil
+    }
+}
