@@ -40,9 +40,8 @@ package struct CookiePairs {
     package mutating func next() -> Pair? {
         while position < list.count {
             var start = position
-            while position < list.count, list[position] != Octet.semicolon { position += 1 }
-            var end = position
-            position += 1
+            var end = semicolon(from: start)
+            position = end + 1
             while start < end, ByteClass.isBlank(list[start]) { start += 1 }
             while start < end, ByteClass.isBlank(list[end - 1]) { end -= 1 }
             guard start < end else { continue }
@@ -50,5 +49,19 @@ package struct CookiePairs {
             return Pair(text: text, equals: text.firstIndex(of: Octet.equals))
         }
         return nil
+    }
+
+    /// The list's end where there is none; values have up to 4 KiB, so eight bytes are looked at in one step.
+    private func semicolon(from start: Int) -> Int {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        var index = start
+        while index + 8 <= list.count {
+            // A semicolon becomes a zero byte, which the subtraction gives a high bit that it did not have.
+            let word = list.loadUnaligned(fromByteOffset: index, as: UInt64.self) ^ (ones &* UInt64(Octet.semicolon))
+            if (word &- ones) & ~word & (ones << 7) != 0 { break }
+            index += 8
+        }
+        while index < list.count, list[index] != Octet.semicolon { index += 1 }
+        return index
     }
 }
