@@ -1,5 +1,4 @@
 import ApusConfiguration
-import Glibc
 import HTTPWire
 
 /// A route's condition on the body of a request.
@@ -89,7 +88,7 @@ final class BodyCondition: Sendable {
             case .missing: return self.matchesNothing
             case .string(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
             case .literal(let value):
-                if case .literal(let wanted) = self.test { return Self.isEqual(wanted, value) }
+                if case .literal(let wanted) = self.test { return wanted.isEqual(to: value) }
                 return self.isPresence
             case .container: return self.isPresence
             }
@@ -101,18 +100,11 @@ final class BodyCondition: Sendable {
 
     private func matches(text: UnsafeRawBufferPointer, _ budget: ScanBudget) -> Bool {
         switch self.test {
-        case .text(let wanted): Self.isEqual(wanted, text)
+        case .text(let wanted): wanted.isEqual(to: text)
         case .literal: false
-        case .prefix(let prefix):
-            text.count >= prefix.count && Self.isEqual(prefix, UnsafeRawBufferPointer(rebasing: text[..<prefix.count]))
+        case .prefix(let prefix): prefix.isPrefix(of: text)
         case .regex(let expression): expression.matches(text, within: budget) ?? false
         case .present(let wanted): wanted
         }
-    }
-
-    private static func isEqual(_ wanted: [UInt8], _ text: UnsafeRawBufferPointer) -> Bool {
-        guard wanted.count == text.count else { return false }
-        guard let base = text.baseAddress else { return true }
-        return wanted.withUnsafeBytes { memcmp($0.baseAddress ?? base, base, text.count) == 0 }
     }
 }

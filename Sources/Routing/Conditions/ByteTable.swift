@@ -1,5 +1,4 @@
 import Balancing
-import Glibc
 
 /// An immutable map from byte strings to small numbers: a look-up hashes the bytes in place and makes no `String`.
 struct ByteTable: Sendable {
@@ -71,7 +70,7 @@ struct ByteTable: Sendable {
         var slot = Int(truncatingIfNeeded: key.hash) & mask
         while self.slots[slot] >= 0 {
             let entry = self.entries[Int(self.slots[slot])]
-            if entry.hash == key.hash, entry.key.count == key.bytes.count, Self.isEqual(entry.key, key.bytes) {
+            if entry.hash == key.hash, entry.key.isEqual(to: key.bytes) {
                 return entry.value
             }
             slot = (slot + 1) & mask
@@ -81,10 +80,5 @@ struct ByteTable: Sendable {
 
     private static func hash(_ key: [UInt8]) -> UInt64 {
         key.withUnsafeBytes { XXH64.hash($0) }
-    }
-
-    private static func isEqual(_ key: [UInt8], _ other: UnsafeRawBufferPointer) -> Bool {
-        guard let base = other.baseAddress else { return true }
-        return key.withUnsafeBytes { memcmp($0.baseAddress ?? base, base, other.count) == 0 }
     }
 }

@@ -1,5 +1,4 @@
 import ApusConfiguration
-import Glibc
 
 /// A route's condition on a query parameter: one that occurs several times is compared occurrence by occurrence.
 struct QueryCondition: Sendable {
@@ -53,12 +52,7 @@ struct QueryCondition: Sendable {
         switch self.test {
         case .exact(let wanted): value.withText { Self.isAny(of: wanted, $0) }
         case .prefix(let prefixes):
-            value.withText { decoded in
-                prefixes.contains {
-                    decoded.count >= $0.count
-                        && Self.isEqual($0, UnsafeRawBufferPointer(rebasing: decoded[..<$0.count]))
-                }
-            }
+            value.withText { decoded in prefixes.contains { $0.isPrefix(of: decoded) } }
         case .regex(let expression, let seesEscapes):
             value.withText { expression.matches($0, inHeadOf: request) }
                 || seesEscapes && expression.matches(value.written, inHeadOf: request)
@@ -67,12 +61,6 @@ struct QueryCondition: Sendable {
     }
 
     private static func isAny(of wanted: [[UInt8]], _ text: UnsafeRawBufferPointer) -> Bool {
-        wanted.contains { self.isEqual($0, text) }
-    }
-
-    private static func isEqual(_ wanted: [UInt8], _ text: UnsafeRawBufferPointer) -> Bool {
-        guard wanted.count == text.count else { return false }
-        guard let base = text.baseAddress else { return true }
-        return wanted.withUnsafeBytes { memcmp($0.baseAddress ?? base, base, text.count) == 0 }
+        wanted.contains { $0.isEqual(to: text) }
     }
 }

@@ -74,7 +74,7 @@ package final class RegularExpression: @unchecked Sendable {
 
     /// Whether `value` matches; nil, which is counted, where it would cost too much to tell.
     package func matches(_ value: UnsafeRawBufferPointer, within budget: ScanBudget) -> Bool? {
-        guard CompiledRoute.isPrefix(self.beginning, of: value) else { return false }
+        guard self.beginning.isPrefix(of: value) else { return false }
         let result = withUnsafePointer(to: UInt8(0)) { placeholder in
             // PCRE2 wants a pointer for an empty subject too.
             let start = value.baseAddress?.assumingMemoryBound(to: UInt8.self) ?? placeholder

@@ -1,5 +1,4 @@
 import ApusConfiguration
-import Glibc
 import HTTPWire
 
 /// A route with its conditions in the form a request is compared with: bytes and compiled expressions.
@@ -110,7 +109,7 @@ struct CompiledRoute: Sendable {
         if let client = self.client, !client.matches(request.client.address) { return false }
         if !self.methods.isEmpty {
             let method = request.parser.request.methodName.slice(of: request.bytes)
-            guard self.methods.contains(where: { Self.isEqual($0, method) }) else { return false }
+            guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return false }
         }
         return self.values.allSatisfy { $0.matches(request) } && self.query.allSatisfy { $0.matches(request) }
             && self.mayNamePool(for: request.view)
@@ -126,22 +125,12 @@ struct CompiledRoute: Sendable {
         let path = request.path
         return switch self.path {
         case .any: true
-        case .exact(let wanted): Self.isEqual(wanted, path)
+        case .exact(let wanted): wanted.isEqual(to: path)
         case .prefix(let prefix):
-            Self.isPrefix(prefix, of: path) && (path.count == prefix.count || path[prefix.count] == UInt8(ascii: "/"))
+            prefix.isPrefix(of: path) && (path.count == prefix.count || path[prefix.count] == UInt8(ascii: "/"))
                 && !path.isEmpty
         case .regex(let expression): expression.matches(path, inHeadOf: request)
         }
-    }
-
-    fileprivate static func isEqual(_ wanted: [UInt8], _ value: UnsafeRawBufferPointer) -> Bool {
-        wanted.count == value.count && self.isPrefix(wanted, of: value)
-    }
-
-    static func isPrefix(_ prefix: [UInt8], of value: UnsafeRawBufferPointer) -> Bool {
-        guard value.count >= prefix.count else { return false }
-        guard let base = value.baseAddress else { return true }
-        return prefix.withUnsafeBytes { memcmp($0.baseAddress ?? base, base, prefix.count) == 0 }
     }
 }
 
@@ -174,8 +163,8 @@ extension CompiledRoute.ValueCondition {
             return false
         }
         return switch self.test {
-        case .exact(let wanted): CompiledRoute.isEqual(wanted, value)
-        case .prefix(let prefix): CompiledRoute.isPrefix(prefix, of: value)
+        case .exact(let wanted): wanted.isEqual(to: value)
+        case .prefix(let prefix): prefix.isPrefix(of: value)
         case .regex(let expression): expression.matches(value, inHeadOf: request)
         case .present(let wanted): wanted
         }

@@ -1,0 +1,14 @@
+import Glibc
+
+// The standard library compares bytes one by one.
+extension [UInt8] {
+    package func isEqual(to other: UnsafeRawBufferPointer) -> Bool {
+        self.count == other.count && self.isPrefix(of: other)
+    }
+
+    func isPrefix(of other: UnsafeRawBufferPointer) -> Bool {
+        guard other.count >= self.count else { return false }
+        guard let base = other.baseAddress else { return true }
+        return self.withUnsafeBytes { memcmp($0.baseAddress ?? base, base, self.count) == 0 }
+    }
+}
