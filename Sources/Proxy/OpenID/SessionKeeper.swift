@@ -109,8 +109,8 @@ final class SessionKeeper: Sendable {
 
     /// Whether a revision of a session has had its refresh, or a try that is not to be repeated yet.
     func isSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
-        self.table[Kind.session.key(id)]?.number ?? 0 > revision
-            || self.table[Kind.pause.key(id)]?.end ?? 0 > WallClock.milliseconds
+        self.table[Kind.pause.key(id)]?.end ?? 0 > WallClock.milliseconds
+            || self.table[Kind.session.key(id)]?.number ?? 0 > revision
     }
 
     /// Has a session refreshed, by whoever's turn it is, unless this node waits for that already; returns at once.

@@ -5,17 +5,35 @@ import Routing
 struct SignInCookies: Sendable {
     /// Browsers take a cookie with such a name only over TLS, and only for the very host that sets it.
     private static let prefix: StaticString = "__Host-apus-id-"
-    /// Bounds the work for a head; browsers keep up to 180 cookies for a site.
+    /// Bounds the work for a request; browsers keep up to 180 cookies for a site.
     private static let countMax = 200
 
-    /// Names are without the prefix.
-    private var all: [(name: String, value: [UInt8])] = []
+    /// As a Cookie field has them, with names that are without the prefix.
+    private var list: [UInt8] = []
 
-    subscript(name: String) -> [UInt8]? { self.all.first { $0.name == name }?.value }
+    subscript(name: String) -> [UInt8]? { self.withValue(of: name) { Array($0) } }
+
+    /// Calls a closure with the value of a cookie; nil where there is none.
+    func withValue<Result>(of name: String, _ body: (UnsafeRawBufferPointer) -> Result?) -> Result? {
+        self.list.withUnsafeBytes { list in
+            var (pairs, name) = (CookiePairs(list), name)
+            while let pair = pairs.next() {
+                if name.withUTF8({ pair.hasName(UnsafeRawBufferPointer($0)) }) { return body(pair.value) }
+            }
+            return nil
+        }
+    }
 
     /// The rest of the names that begin so.
     func names(after beginning: String) -> [String] {
-        self.all.filter { $0.name.hasPrefix(beginning) }.map { String($0.name.dropFirst(beginning.count)) }
+        self.list.withUnsafeBytes { list in
+            var (pairs, names) = (CookiePairs(list), [String]())
+            while names.count < Self.countMax, let name = pairs.next()?.name {
+                guard name.starts(with: beginning.utf8) else { continue }
+                names.append(String(decoding: name.dropFirst(beginning.utf8.count), as: UTF8.self))
+            }
+            return names
+        }
     }
 
     /// The field that sets one for so many seconds; 0 removes it.
@@ -33,42 +51,41 @@ struct SignInCookies: Sendable {
     }
 
     /// Calls a closure with the head that was just parsed, without these cookies, which the exchange keeps apart.
+    ///
+    /// The parser is not given the client's own head again: nothing may look at that any more.
     static func takeOut(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         _ goOn: (UnsafeRawBufferPointer) -> Destination
     ) -> Destination {
         let parser = exchange.parser
-        var (cookies, others, lines) = (Self(), [UnsafeRawBufferPointer](), ByteRange?.none)
+        var (cookies, hasOwn, lines) = (Self(), false, ByteRange?.none)
         for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
             let field = parser.field(index)
             lines = ByteRange(from: lines?.offset ?? field.line.offset, to: field.line.end)
             var pairs = CookiePairs(field.value.slice(of: raw))
             while let pair = pairs.next() {
-                if !self.isOwn(pair) {
-                    others.append(pair.text)
-                } else if cookies.all.count < self.countMax {
-                    let name = String(decoding: pair.name.dropFirst(self.prefix.utf8CodeUnitCount), as: UTF8.self)
-                    cookies.all.append((name, Array(pair.value)))
-                }
+                guard self.isOwn(pair) else { continue }
+                if hasOwn { cookies.list.append(UInt8(ascii: ";")) }
+                cookies.list += UnsafeRawBufferPointer(rebasing: pair.text[self.prefix.utf8CodeUnitCount...])
+                hasOwn = true
             }
         }
-        guard let lines, !cookies.all.isEmpty else { return goOn(raw) }
+        guard let lines, hasOwn else { return goOn(raw) }
         exchange.useExtras().signInCookies = cookies
-        let changed = ChangedHead.use(
+        let changed = ChangedHead.useForGood(
             for: exchange,
             raw,
             in: lines,
-            write: { self.write(others, for: lines, of: parser, raw, to: $0) },
+            write: { self.writeOthers(in: lines, of: parser, raw, to: $0) },
             goOn
         )
         return changed ?? .refusal(Refusal(.malformedRequest))
     }
 
     /// Writes the lines without their Cookie fields, then one with the other cookies; nil where that is longer than before.
-    private static func write(
-        _ others: [UnsafeRawBufferPointer],
-        for lines: ByteRange,
+    private static func writeOthers(
+        in lines: ByteRange,
         of parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,
         to memory: UnsafeMutableRawBufferPointer
@@ -89,11 +106,17 @@ struct SignInCookies: Sendable {
                 add(field.line.slice(of: raw))
             }
         }
-        for (place, pair) in others.enumerated() {
-            if place == 0 { add("Cookie: ") } else { add("; ") }
-            add(pair)
+        var hasOthers = false
+        for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
+            var pairs = CookiePairs(parser.field(index).value.slice(of: raw))
+            while let pair = pairs.next() {
+                guard !self.isOwn(pair) else { continue }
+                if hasOthers { add("; ") } else { add("Cookie: ") }
+                add(pair.text)
+                hasOthers = true
+            }
         }
-        if !others.isEmpty { add("\r\n") }
+        if hasOthers { add("\r\n") }
         return length <= lines.count ? length : nil
     }
 }

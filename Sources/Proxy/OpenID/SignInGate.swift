@@ -41,11 +41,14 @@ final class SignInGate: Sendable {
     /// Nil without `jwt`.
     let tokens: TokenGate?
     private let keeper: SessionKeeper
+    /// The name of the sessions' cookie.
+    private let mark: String
     private let known = NIOLockedValueBox<(people: [UInt64: Person], size: Int)>(([:], 0))
     private let salt = UInt64.random(in: .min ... .max)
 
     init(_ rules: Route.OpenID, keeper: SessionKeeper, findings: ProofCache) throws {
         (self.rules, self.keeper, self.steps) = (rules, keeper, SignInSteps(keeper))
+        self.mark = keeper.seal.mark
         self.tokens = try rules.tokens.map { try TokenGate($0, findings: findings, beside: rules) }
     }
 
@@ -54,7 +57,7 @@ final class SignInGate: Sendable {
         .Finding?
     {
         let now = WallClock.milliseconds
-        guard let text = cookies?[self.keeper.seal.mark], let shown = self.person(text, at: request.askedHost),
+        guard let shown = cookies?.withValue(of: self.mark, { self.person($0, at: request.askedHost) }),
             let person = self.newest(shown, now: now)
         else {
             if hasToken() { return nil }
@@ -107,17 +110,19 @@ final class SignInGate: Sendable {
         else { return shown.client == nil ? nil : shown }
         guard entry.number != SessionKeeper.ended else { return nil }
         var host = shown.host
-        return host.withUTF8 { self.person(entry.content, at: UnsafeRawBufferPointer($0)) }
+        return host.withUTF8 { host in
+            entry.content.withUnsafeBytes { self.person($0, at: UnsafeRawBufferPointer(host)) }
+        }
     }
 
-    private func person(_ text: [UInt8], at askedHost: UnsafeRawBufferPointer) -> Person? {
+    private func person(_ shown: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> Person? {
         // A sealed text begins with random bytes. Only who has those gets to the comparison, whose time thus tells nothing.
-        let hash = text.withUnsafeBytes { XXH64.hash(UnsafeRawBufferPointer(rebasing: $0.prefix(32)), seed: self.salt) }
-        if let known = self.known.withLockedValue({ $0.people[hash] }), known.text == text {
+        let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: shown.prefix(32)), seed: self.salt)
+        if let known = self.known.withLockedValue({ $0.people[hash] }), known.text.isEqual(to: shown) {
             var host = known.host
             if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
-        let host = SignInSteps.host(askedHost)
+        let (text, host) = (Array(shown), SignInSteps.host(askedHost))
         guard let session = self.keeper.open(text, at: host) else { return nil }
         let person = Person(session, text: text, host: host, rules: self.rules)
         self.known.withLockedValue { known in

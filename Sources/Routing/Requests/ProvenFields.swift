@@ -11,11 +11,14 @@ package final class ProvenLines: Sendable {
     fileprivate let values: [(name: FieldNames, value: [UInt8])]
     /// What puts them into a request.
     package let changes: HeadChanges
+    /// The same for a request of which nothing else is changed.
+    package let onlyChanges: RequestChanges
 
     package init(_ all: [Line]) {
         self.all = all
         self.values = all.map { (FieldNames([$0.name]), $0.value) }
         self.changes = HeadChanges(nil, dropping: all.map(\.name), adding: all)
+        self.onlyChanges = RequestChanges(nil, followedBy: self.changes)
     }
 }
 

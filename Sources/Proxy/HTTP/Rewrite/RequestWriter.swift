@@ -145,8 +145,12 @@ extension Exchange {
             if proven.names.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
         }
         let changes = self.extras?.written?.requestChanges ?? self.route?.requestChanges
-        // What the route itself writes goes first, and may have what is proven in it.
         let all = proven.lines.all
+        if changes == nil, sent.isEmpty {
+            if !all.isEmpty { self.changeRequest(to: proven.lines.onlyChanges) }
+            return
+        }
+        // What the route itself writes goes first, and may have what is proven in it.
         let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
         guard !sent.isEmpty || !lines.isEmpty else { return }
         let isAsPrepared = sent.isEmpty && lines.count == all.count

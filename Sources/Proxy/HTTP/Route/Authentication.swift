@@ -160,7 +160,8 @@ extension Exchange {
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> Destination {
-        let cookies = self.extras?.signInCookies
+        // Their memory is free again for the next request.
+        let cookies = self.extras?.signInCookies.take()
         let finding = Authentication.look(
             at: self.view(raw),
             token: token,

@@ -54,6 +54,19 @@ enum ChangedHead {
         write: (UnsafeMutableRawBufferPointer) -> Int?,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
+        let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.headLimits)
+        defer { _ = parser.parseRequest(raw, limits: limits) }
+        return self.useForGood(for: exchange, raw, in: place, write: write, body)
+    }
+
+    /// The same where nothing looks at the client's own head afterwards, so that it is not parsed again.
+    static func useForGood<Result>(
+        for exchange: Exchange,
+        _ raw: UnsafeRawBufferPointer,
+        in place: ByteRange,
+        write: (UnsafeMutableRawBufferPointer) -> Int?,
+        _ body: (UnsafeRawBufferPointer) -> Result
+    ) -> Result? {
         let parser = exchange.parser
         let limits = exchange.connection.listener.settings.headLimits
         return withUnsafeTemporaryAllocation(byteCount: parser.headLength, alignment: 1) { memory -> Result? in
@@ -61,7 +74,6 @@ enum ChangedHead {
                 return nil
             }
             let head = UnsafeRawBufferPointer(rebasing: memory[..<length])
-            defer { _ = parser.parseRequest(raw, limits: limits) }
             guard case .complete = parser.parseRequest(head, limits: limits) else { return nil }
             return body(head)
         }

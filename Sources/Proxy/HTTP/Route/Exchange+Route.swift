@@ -152,11 +152,15 @@ extension Exchange {
 
     /// Changes fields of the request beyond what the route does.
     func changeRequest(by fields: HeadChanges) {
+        let present = self.extras?.written?.requestChanges ?? self.route?.requestChanges
+        self.changeRequest(to: RequestChanges(present, followedBy: fields))
+    }
+
+    /// Changes the request in the place of what the route does.
+    func changeRequest(to changes: RequestChanges) {
         let extras = self.useExtras()
-        var written = extras.written ?? RouteTemplates.Written()
-        let present = written.requestChanges ?? self.route?.requestChanges
-        written.requestChanges = RequestChanges(present, followedBy: fields)
-        extras.written = written
+        if extras.written == nil { extras.written = RouteTemplates.Written() }
+        extras.written?.requestChanges = changes
     }
 
     /// Adds the listener's fields for pages of other origins to the answer of a request without a route, and returns who answers it.
