@@ -38,6 +38,7 @@ step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integr
 step "what bans cost" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
+step "64 MB to 100 nodes" "$APUS_ROOT/Integration/check-large-rollout.sh" --hundred
 step "the conformance tests of Gateway API" "$APUS_ROOT/Integration/check-gateways.sh"
 step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$APUS_RELEASED"
 needed_step "the package" build_package

@@ -241,10 +241,14 @@ extension ClusterService {
     /// - Parameters:
     ///   - question: The question's bytes, which only the programs interpret.
     ///   - names: The members to ask; nil for all.
+    ///   - isPatient: Whether a member has four seconds to answer, in place of less than one.
     /// - Returns: The replies, sorted by the members' names; none while this node takes no part in the cluster.
-    package func inquire(_ question: [UInt8], of names: Set<String>? = nil) async -> [InquiryReply] {
+    package func inquire(_ question: [UInt8], of names: Set<String>? = nil, isPatient: Bool = false) async
+        -> [InquiryReply]
+    {
         let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.inquire(question, of: names) }.get()) ?? []
+        let replies = runner.eventLoop.flatSubmit { runner.inquire(question, of: names, isPatient: isPatient) }
+        return (try? await replies.get()) ?? []
     }
 }
 

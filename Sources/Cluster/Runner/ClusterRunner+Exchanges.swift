@@ -94,6 +94,9 @@ extension ClusterRunner {
         )
     }
 
+    /// Longer than the usual timeout of the requesting member, so that it is the one to close the connection.
+    var serverTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
+
     /// Creates the server that answers other members' requests; all of it runs on the event loop, so nothing may block.
     ///
     /// A connection may outlive the runner for a moment; it is then closed without an answer.
@@ -113,8 +116,7 @@ extension ClusterRunner {
                 }
             ),
             frameMax: PacketSealer.frameMax(transferMax: self.settings.gossip.transferMax),
-            // Longer than the timeout of the requesting member, so that it is the one to close the connection.
-            timeout: TimeAmount(self.settings.gossip.exchangeTimeout * 2),
+            timeout: self.serverTimeout,
             eventLoop: self.eventLoop
         )
     }

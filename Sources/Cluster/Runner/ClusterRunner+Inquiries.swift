@@ -34,26 +34,33 @@ extension ClusterRunner {
 
     /// Asks the programs of other living members.
     ///
-    /// `names`: The members to ask; nil for all.
+    /// `names`: The members to ask; nil for all. `isPatient`: Whether to wait as long as members keep a connection open.
     ///
     /// - Returns: The replies, sorted by the members' names.
-    func inquire(_ question: [UInt8], of names: Set<String>?) -> EventLoopFuture<[InquiryReply]> {
+    func inquire(_ question: [UInt8], of names: Set<String>?, isPatient: Bool = false) -> EventLoopFuture<
+        [InquiryReply]
+    > {
         guard self.life == .running else { return self.eventLoop.makeSucceededFuture([]) }
         let members = (self.view?.living ?? []).filter { member in
             member.identity != self.own && names?.contains(member.identity.name) != false
         }
         let payload = Inquiry.payload(asking: question, settings: self.settings.gossip)
+        let timeout = isPatient ? self.serverTimeout : Self.inquiryPatience
         var replies: [EventLoopFuture<InquiryReply>] = []
         for (place, member) in members.enumerated() {
             // With more members than may be asked at a time, each further one waits for an earlier one.
             let before = place < Self.inquiriesMax ? nil : replies[place - Self.inquiriesMax]
-            let outcome = before.map { $0.flatMap { _ in self.ask(member, payload) } } ?? self.ask(member, payload)
+            let outcome =
+                before.map { $0.flatMap { _ in self.ask(member, payload, timeout) } }
+                ?? self.ask(member, payload, timeout)
             replies.append(outcome.map { InquiryReply(member: member.identity.name, outcome: $0) })
         }
         return EventLoopFuture.whenAllSucceed(replies, on: self.eventLoop)
     }
 
-    private func ask(_ member: ClusterView.Member, _ payload: [UInt8]) -> EventLoopFuture<InquiryReply.Outcome> {
+    private func ask(_ member: ClusterView.Member, _ payload: [UInt8], _ timeout: TimeAmount) -> EventLoopFuture<
+        InquiryReply.Outcome
+    > {
         guard let number = member.protocolNumber, number >= GossipProtocol.inquiries else {
             return self.eventLoop.makeSucceededFuture(member.protocolNumber == nil ? .silent : .older)
         }
@@ -65,6 +72,7 @@ extension ClusterRunner {
         let isBegun = self.inquirer.begin(
             to: address.socketAddress,
             request: request,
+            timeout: timeout,
             foresee: { [weak self] in self?.opener.foresee($0, as: .answer, answering: mark) },
             completion: { [weak self] end in
                 let answer = self?.answer(of: end, to: mark, from: address, requestSize: request.count)

@@ -32,12 +32,14 @@ final class StreamClient {
     /// - Parameters:
     ///   - address: The address of the member to ask.
     ///   - request: The sealed request.
+    ///   - timeout: Nil for the usual one.
     ///   - foresee: Returns the reason if the beginning of an answer shows that it will be dropped.
     ///   - completion: Called once with the result, unless ``cancelAll()`` comes first.
     /// - Returns: Whether there was room for it.
     func begin(
         to address: SocketAddress,
         request: [UInt8],
+        timeout: TimeAmount? = nil,
         foresee: @escaping ([UInt8]) -> PacketFault?,
         completion: @escaping (OutboundExchange.End) -> Void
     ) -> Bool {
@@ -52,10 +54,10 @@ final class StreamClient {
             completion(end)
         }
         self.exchanges.append(exchange)
-        let bound = NIOLoopBound(exchange, eventLoop: self.eventLoop)
-        exchange.deadline = self.eventLoop.scheduleTask(in: self.timeout) { bound.value.timeOut() }
+        let (bound, timeout) = (NIOLoopBound(exchange, eventLoop: self.eventLoop), timeout ?? self.timeout)
+        exchange.deadline = self.eventLoop.scheduleTask(in: timeout) { bound.value.timeOut() }
         ClientBootstrap(group: self.eventLoop)
-            .connectTimeout(self.timeout)
+            .connectTimeout(timeout)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(bound.value)

@@ -7,13 +7,17 @@ import Statistics
 
 /// Holds packed bundles while they pass between an operator, the members and the disk.
 ///
-/// A node gives out what it has got so far, and no more than 32 MiB a second: so a large bundle spreads from node to node, and gossip,
-/// which has the same event loop, goes on.
+/// A node gives out what it has got so far, and no more than 32 MiB a second: so a large bundle spreads along the ``BundleTree``, and
+/// gossip, which has the same event loop, goes on.
 final class BundleShelf: Sendable {
-    private static let topic = MemberQuestions.Topic("bundle")
+    private static let topic = MemberQuestions.Topic("bundle", isPatient: true)
     private static let partSize = 256 << 10
     /// Bundles that are held at a time, and for how long after their last use.
     private static let limits = (count: 4, time: Duration.seconds(30))
+    /// How long one is held after its last use that the disk has too.
+    private static let storedTime = Duration.seconds(2)
+    /// How long a member is asked in vain before the next one is.
+    private static let sourcePatience = Duration.seconds(5)
 
     private struct Part: Packable, Sendable {
         var hash = ""
@@ -33,7 +37,16 @@ final class BundleShelf: Sendable {
     private struct Held {
         var bytes: [UInt8] = []
         var isWhole = false
+        var isStored = false
         var used = ContinuousClock.now
+        /// When a member last got a part of it; nil for never.
+        var given: ContinuousClock.Instant?
+
+        var isNeeded: Bool {
+            self.isStored
+                ? self.given.map { .now - $0 < BundleShelf.storedTime } ?? false
+                : .now - self.used < BundleShelf.limits.time
+        }
     }
 
     private struct State {
@@ -51,10 +64,18 @@ final class BundleShelf: Sendable {
         questions.answer(Self.topic) { (asked: Part) in self.part(asked) }
     }
 
-    /// Lets go of the bundles that nobody has used for a while, but for these.
+    /// Lets go of the bundles that nobody has used for a while, but for these where the disk does not have them.
     func sweep(keeping hashes: Set<String>) {
         self.state.withLockedValue {
-            $0.held = $0.held.filter { hashes.contains($0.key) || .now - $0.value.used < Self.limits.time }
+            $0.held = $0.held.filter { $0.value.isNeeded || hashes.contains($0.key) && !$0.value.isStored }
+        }
+    }
+
+    /// The disk has a bundle now, so that it needs no memory once members have stopped asking for it.
+    func noteStored(_ hash: String) {
+        self.state.withLockedValue { state in
+            state.held[hash]?.isStored = true
+            if state.held[hash]?.isNeeded == false { state.held[hash] = nil }
         }
     }
 
@@ -92,32 +113,36 @@ final class BundleShelf: Sendable {
             }
         }
         self.state.withLockedValue { [bytes] state in
-            if bytes != nil || isComplete { state.held[hash] = bytes.map { Held(bytes: $0, isWhole: true) } }
+            let given = state.held[hash]?.given
+            if bytes != nil || isComplete {
+                state.held[hash] = bytes.map { Held(bytes: $0, isWhole: true, given: given) }
+            }
         }
         return bytes
     }
 
     /// A bundle from wherever it is; nil when no member has given a byte of it for so long.
     ///
-    /// `origin`: The member that is asked first.
-    func find(_ hash: String, from origin: String?, patience: Duration) async -> [UInt8]? {
+    /// `sources`: The members that are asked first, each for a while, since it may be getting the bundle itself.
+    func find(_ hash: String, from sources: [String], patience: Duration) async -> [UInt8]? {
         if let own = await self.own(hash, isComplete: false) { return own }
-        var (source, progress) = (origin, ContinuousClock.now)
+        var (sources, progress, since) = (sources[...], ContinuousClock.now, ContinuousClock.now)
+        var (other, pause) = (self.questions.others.randomElement(), Duration.zero)
         while .now - progress < patience, !Task.isCancelled {
             let offset = self.state.withLockedValue { $0.held[hash]?.bytes.count } ?? 0
-            let name = source ?? ""
-            let part = await self.questions.ask(
-                Self.topic,
-                Part(hash: hash, offset: offset),
-                of: [name],
-                for: Part.self
-            )[name]
+            let (name, asked) = (sources.first ?? other ?? "", Part(hash: hash, offset: offset))
+            let part = await self.questions.ask(Self.topic, asked, of: [name], for: Part.self)[name]
             if let part, !part.bytes.isEmpty || part.isLast, (try? self.add(part.bytes, at: offset, of: hash)) != nil {
-                if !part.isLast { progress = .now } else if let whole = await self.own(hash) { return whole }
-            } else {
-                source = Int.random(in: 0..<4) == 0 ? origin : self.questions.others.randomElement()
-                try? await Task.sleep(for: .milliseconds(50))
+                guard part.isLast else {
+                    (progress, since, pause) = (.now, .now, .zero)
+                    continue
+                }
+                if let whole = await self.own(hash) { return whole }
             }
+            if .now - since >= Self.sourcePatience { (sources, since) = (sources.dropFirst(), .now) }
+            other = self.questions.others.randomElement()
+            pause = min(pause + .milliseconds(50), .milliseconds(400))
+            try? await Task.sleep(for: pause)
         }
         return nil
     }
@@ -133,6 +158,7 @@ final class BundleShelf: Sendable {
                 return (Part(), false)
             }
             state.held[asked.hash]?.used = .now
+            state.held[asked.hash]?.given = .now
             let bytes = Array(held.bytes.dropFirst(asked.offset).prefix(Self.partSize))
             return (Part(bytes: bytes, isLast: held.isWhole && asked.offset >= held.bytes.count - bytes.count), false)
         }

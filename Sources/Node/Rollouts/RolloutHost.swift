@@ -117,7 +117,7 @@ final class RolloutHost: Sendable {
         }
         let isResting = work.failed.map { $0.edition == known.wanted && .now - $0.time < Self.retryTime } ?? false
         if known.wanted != present.standing.serves, !isResting {
-            let errors = await self.serve(known.wanted, from: known.book.current?.origin, &work)
+            let errors = await self.serve(known.wanted, of: known.book.current, &work)
             work.failed = errors.isEmpty ? nil : (known.wanted, .now)
             self.state.withLockedValue { state in
                 state.standing.errors = Self.shortened(errors)
@@ -144,14 +144,25 @@ final class RolloutHost: Sendable {
         self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && standing.listens, served + lack)
     }
 
-    private func part(of edition: Edition, from origin: String?) async throws(BadConfiguration) -> SharedPart {
+    /// The members that this node asks first for the files of a rollout.
+    private func sources(of rollout: Rollout?) -> [String] {
+        guard let rollout else { return [] }
+        let (hosts, able, own) = (Set(rollout.hosts), self.questions.others, self.questions.ownName)
+        let takers = self.questions.living.filter { hosts.contains($0.facts.host) }.map(\.identity.name)
+        let origin = (able + [own]).first { $0 == rollout.origin }
+        return BundleTree.sources(for: own, origin: origin, takers: takers.filter(able.contains))
+    }
+
+    private func part(_ edition: Edition, of rollout: Rollout?) async throws(BadConfiguration) -> SharedPart {
         guard let store = self.store,
-            let packed = await self.shelf.find(edition.hash, from: origin, patience: .seconds(15))
+            let packed = await self.shelf.find(edition.hash, from: self.sources(of: rollout), patience: .seconds(30))
         else {
             throw BadConfiguration(["error: no member has given the files of \(edition.number)"])
         }
         do {
-            return try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
+            let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
+            self.shelf.noteStored(edition.hash)
+            return part
         } catch {
             throw error as? BadConfiguration ?? BadConfiguration(["error: \(error)"])
         }
@@ -160,7 +171,7 @@ final class RolloutHost: Sendable {
     private func check(_ rollout: Rollout) async -> [String] {
         let siblings = self.questions.living.filter { $0.facts.host == self.name }.map { Int($0.facts.instance) }
         do throws(BadConfiguration) {
-            let part = try await self.part(of: rollout.edition, from: rollout.origin)
+            let part = try await self.part(rollout.edition, of: rollout)
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
                 await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
@@ -172,11 +183,11 @@ final class RolloutHost: Sendable {
     }
 
     /// Has the node serve an edition; returns why it does not.
-    private func serve(_ edition: Edition?, from origin: String?, _ work: inout Work) async -> [String] {
+    private func serve(_ edition: Edition?, of rollout: Rollout?, _ work: inout Work) async -> [String] {
         guard let configuration = self.parts.configuration else { return [] }
         var next = SharedConfiguration.Choice(edition: edition)
         do throws(BadConfiguration) {
-            if let edition { next.part = try await self.part(of: edition, from: origin) }
+            if let edition { next.part = try await self.part(edition, of: rollout) }
         } catch {
             return error.lines
         }

@@ -192,7 +192,7 @@ extension RolloutService: RolloutDesk {
                     ?? "no shared configuration is served"
             )
         }
-        guard let bytes = await self.host.shelf.find(edition.hash, from: nil, patience: .seconds(3)) else {
+        guard let bytes = await self.host.shelf.find(edition.hash, from: [], patience: .seconds(3)) else {
             throw RolloutRefusal("no living member has the files of \(edition.number)")
         }
         return bytes

@@ -10,8 +10,12 @@ final class MemberQuestions: Sendable {
     /// The line that a question begins with.
     struct Topic: Hashable, Sendable {
         fileprivate let line: [UInt8]
+        fileprivate let isPatient: Bool
 
-        init(_ name: String) { self.line = Array("\(name) 1\n".utf8) }
+        /// `isPatient`: Whether answers get seconds, since they are long or must not be missed on a busy network.
+        init(_ name: String, isPatient: Bool = false) {
+            (self.line, self.isPatient) = (Array("\(name) 1\n".utf8), isPatient)
+        }
     }
 
     private struct State {
@@ -73,7 +77,7 @@ final class MemberQuestions: Sendable {
         return answerer(Array(question.dropFirst(topic.line.count)))
     }
 
-    /// The answers by the members' names; takes up to a second where one is silent.
+    /// The answers by the members' names; takes up to a second where one is silent, and four for a patient topic.
     ///
     /// `names`: Whom to ask; nil for all.
     func ask<Answer: Packable>(
@@ -85,7 +89,7 @@ final class MemberQuestions: Sendable {
         let asked = Set(self.others).intersection(names ?? self.others)
         guard !asked.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
         var answers: [String: Answer] = [:]
-        for reply in await cluster.inquire(topic.line + Packer.bytes(question), of: asked) {
+        for reply in await cluster.inquire(topic.line + Packer.bytes(question), of: asked, isPatient: topic.isPatient) {
             if case .answered(let bytes) = reply.outcome { answers[reply.member] = Packer.value(type, in: bytes) }
         }
         return answers
