@@ -140,16 +140,16 @@ package struct RolloutMachine: Sendable {
         )
         let verdict: Verdict
         if rollout.step == 0 {
-            let missing = nodes.filter { standings[$0]?.checked != rollout.id }.sorted().joined(separator: ", ")
+            let missing = nodes.filter { standings[$0]?.checked != rollout.id }.sorted()
             // The others have a moment, so that the operator gets all errors at once.
             let isLate = now - course.began > (errors.isEmpty ? Self.patience.check : Self.patience.leader)
             verdict =
                 if !missing.isEmpty, !isLate {
-                    .wait("waiting for the checks of \(missing)")
+                    .wait("waiting for the checks of \(Self.listed(missing))")
                 } else if !errors.isEmpty {
                     .end(.rejected, errors)
                 } else {
-                    missing.isEmpty ? .pass : .end(.abandoned, ["no check in time by \(missing)"])
+                    missing.isEmpty ? .pass : .end(.abandoned, ["no check in time by \(Self.listed(missing))"])
                 }
         } else {
             verdict =
@@ -183,11 +183,12 @@ package struct RolloutMachine: Sendable {
                 names[error, default: []].append(name)
             }
         }
-        return order.map { error in
-            let all = names[error] ?? []
-            return all.prefix(6).joined(separator: ", ") + (all.count > 6 ? " and \(all.count - 6) more" : "") + ": "
-                + error
-        }
+        return order.map { "\(listed(names[$0] ?? [])): \($0)" }
+    }
+
+    /// The first of some names, and how many more there are.
+    private static func listed(_ names: [String]) -> String {
+        names.prefix(6).joined(separator: ", ") + (names.count > 6 ? " and \(names.count - 6) more" : "")
     }
 
     /// `nodes`: The living ones of the step's hosts.
@@ -199,7 +200,7 @@ package struct RolloutMachine: Sendable {
         now: UInt64
     ) -> Verdict {
         let isFirst = rollout.step == 1
-        let hosts = rollout.steps.prefix(rollout.step).last?.hosts.joined(separator: ", ") ?? ""
+        let hosts = listed(rollout.steps.prefix(rollout.step).last?.hosts ?? [])
         let watched = course.comparison?.watched ?? nodes
         let serving = Set(watched.filter { standings[$0]?.serves == rollout.edition })
         let isWhole = serving == watched && !(isFirst && watched.isEmpty)
