@@ -20,6 +20,8 @@ final class RolloutHost: Sendable {
         var written: RolloutBook?
         var failed: (edition: Edition?, time: ContinuousClock.Instant)?
         var former: SharedConfiguration.Choice?
+        /// The files that were written for the check of a rollout, until they are served.
+        var checked: (id: UInt64, edition: Edition, part: SharedPart)?
     }
 
     let name: String
@@ -126,7 +128,7 @@ final class RolloutHost: Sendable {
         }
         self.tellReadiness(wanted: machine().wanted)
         guard let running = machine().running, running.step == 0, self.standing.checked != running.id else { return }
-        let errors = await self.check(running)
+        let errors = await self.check(running, &work)
         self.state.withLockedValue { ($0.standing.checked, $0.standing.errors) = (running.id, Self.shortened(errors)) }
     }
 
@@ -168,10 +170,11 @@ final class RolloutHost: Sendable {
         }
     }
 
-    private func check(_ rollout: Rollout) async -> [String] {
+    private func check(_ rollout: Rollout, _ work: inout Work) async -> [String] {
         let siblings = self.questions.living.filter { $0.facts.host == self.name }.map { Int($0.facts.instance) }
         do throws(BadConfiguration) {
             let part = try await self.part(rollout.edition, of: rollout)
+            work.checked = (rollout.id, rollout.edition, part)
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
                 await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
@@ -187,7 +190,11 @@ final class RolloutHost: Sendable {
         guard let configuration = self.parts.configuration else { return [] }
         var next = SharedConfiguration.Choice(edition: edition)
         do throws(BadConfiguration) {
-            if let edition { next.part = try await self.part(edition, of: rollout) }
+            if let checked = work.checked.take(), checked.id == rollout?.id, checked.edition == edition {
+                next.part = checked.part
+            } else if let edition {
+                next.part = try await self.part(edition, of: rollout)
+            }
         } catch {
             return error.lines
         }
