@@ -162,8 +162,7 @@ import Testing
             other.send("\(Self.head)Content-Length: 1100\r\n\r\n" + String(repeating: "b", count: 1_100))
             stage.settle()
             #expect(try self.payload(next).text == String(repeating: "b", count: 1_100))
-            // It was the same one again.
-            #expect(stage.worker.compression.heldBytes == held)
+            #expect(stage.worker.compression.heldBytes == 0)
         }
     }
 

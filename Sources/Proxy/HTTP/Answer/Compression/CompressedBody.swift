@@ -8,7 +8,8 @@ import NIOCore
 /// What a backend has sent is flushed to the client as soon as the backend pauses. While some of it waits for a later iteration
 /// of the event loop, no more is read from the backend. Confined to its event loop.
 final class CompressedBody {
-    private let encoder: any BodyEncoder
+    /// Nil until there is something to compress.
+    private var encoder: (any BodyEncoder)?
     private let kind: CompressionLane.Kind
     private let lane: CompressionLane
     /// The exchange whose answer it is; nil once that is over.
@@ -30,8 +31,7 @@ final class CompressedBody {
     ///
     /// `key`: See ``StoredBodies``; nil for a body that is not to be stored.
     init?(of exchange: Exchange, _ kind: CompressionLane.Kind, key: Int?, in lane: CompressionLane) {
-        guard let encoder = lane.take(kind) else { return nil }
-        self.encoder = encoder
+        guard lane.reserve(kind) else { return nil }
         self.kind = kind
         self.lane = lane
         self.exchange = exchange
@@ -44,7 +44,7 @@ final class CompressedBody {
         self.exchange = nil
         self.waiting = []
         self.repeated?.end(isWhole: self.isWritten)
-        self.lane.giveBack(self.encoder, self.kind)
+        self.lane.release(self.encoder.take(), self.kind)
     }
 
     /// Whether there is work left, so that the backend has to wait, and the exchange cannot end.
@@ -115,13 +115,15 @@ final class CompressedBody {
 
     /// Compresses some bytes and writes the result as a chunk.
     private func write(_ part: ByteBuffer, _ purpose: EncodingPurpose, to output: inout ByteBuffer) {
+        let encoder = self.encoder ?? self.lane.take(self.kind)
+        self.encoder = encoder
         self.lane.scratch.clear()
         part.withUnsafeReadableBytes { input in
             var rest = input
             var isDone = false
             while !isDone {
                 self.lane.scratch.writeWithUnsafeMutableBytes(minimumWritableBytes: 4_096) { room in
-                    let step = self.encoder.encode(rest, purpose, into: room)
+                    let step = encoder.encode(rest, purpose, into: room)
                     rest = UnsafeRawBufferPointer(rebasing: rest[step.read...])
                     isDone = step.isDone
                     return step.written

@@ -22,7 +22,9 @@ final class CompressionLane {
     private var waiting: [CompressedBody] = []
     private var isRoundDue = false
     private var spares: [(kind: Kind, encoder: any BodyEncoder)] = []
-    /// Memory of all encoders, the spare ones too.
+    /// Memory of an encoder of each kind that was asked for.
+    private var sizes: [Kind: Int] = [:]
+    /// Memory of the encoders that answers have, or may take.
     private(set) var heldBytes = 0
     /// What encoders write into.
     var scratch = ByteBuffer()
@@ -37,29 +39,47 @@ final class CompressionLane {
 
         /// How much more a byte costs than at the quickest level.
         var cost: Int { self.level < 4 ? 1 : self.level < 7 ? 3 : 6 }
+
+        fileprivate func makeEncoder() -> (any BodyEncoder)? {
+            self.coding.encoder(level: self.level, isSmall: self.isSmall)
+        }
     }
 
     init(eventLoop: any EventLoop) { self.eventLoop = eventLoop }
 
     // MARK: Encoders
 
-    /// An encoder for an answer; nil where there are too many.
-    func take(_ kind: Kind) -> (any BodyEncoder)? {
+    /// Counts an encoder for an answer until ``release(_:_:)``; false where there are too many.
+    func reserve(_ kind: Kind) -> Bool {
+        guard self.heldBytes < Self.heldBytesMax else { return false }
+        if self.sizes[kind] == nil, let first = kind.makeEncoder() {
+            self.sizes[kind] = first.heldBytes
+            self.keep(first, kind)
+        }
+        guard let size = self.sizes[kind] else { return false }
+        self.heldBytes += size
+        return true
+    }
+
+    /// The encoder that was reserved for an answer.
+    ///
+    /// Answers take it only when their turn comes, so that those that wait share a few, which stay in the CPU's cache.
+    func take(_ kind: Kind) -> any BodyEncoder {
         if let index = self.spares.lastIndex(where: { $0.kind == kind }) {
             return self.spares.remove(at: index).encoder
         }
-        guard self.heldBytes < Self.heldBytesMax else { return nil }
-        let encoder = kind.coding.encoder(level: kind.level, isSmall: kind.isSmall)
-        self.heldBytes += encoder?.heldBytes ?? 0
+        guard let encoder = kind.makeEncoder() else { preconditionFailure("there is no memory for an encoder") }
         return encoder
     }
 
-    /// An answer is over, and another may have its encoder.
-    func giveBack(_ encoder: any BodyEncoder, _ kind: Kind) {
-        guard self.spares.count < Self.spareMax, encoder.begin() else {
-            self.heldBytes -= encoder.heldBytes
-            return
-        }
+    /// An answer is over, and another may have its encoder; that is nil where it has taken none.
+    func release(_ encoder: (any BodyEncoder)?, _ kind: Kind) {
+        self.heldBytes -= self.sizes[kind] ?? 0
+        if let encoder, encoder.begin() { self.keep(encoder, kind) }
+    }
+
+    private func keep(_ encoder: any BodyEncoder, _ kind: Kind) {
+        if self.spares.count == Self.spareMax { self.spares.removeFirst() }
         self.spares.append((kind, encoder))
     }
 
