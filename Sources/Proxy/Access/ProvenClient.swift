@@ -32,3 +32,21 @@ struct ProvenClient: Sendable {
         self.user = value("user", "username", "user-name", "user-id", "userid") ?? value("email") ?? fallback
     }
 }
+
+/// What one request has shown, and has proven, of who sent it.
+///
+/// On a site with a sign-in each request has that, so it is part of the exchange itself and not of its ``ExchangeExtras``.
+struct RequestIdentity {
+    /// What was taken out of the request's head.
+    var cookies = SignInCookies()
+    /// The fields that say who the client is, once it has proven that.
+    var fields: ProvenFields?
+    /// The user's name, once it is proven; empty where there is none.
+    var user = ""
+
+    /// Makes it ready for the exchange's next request.
+    mutating func forget() {
+        self.cookies.removeAll()
+        (self.fields, self.user) = (nil, "")
+    }
+}

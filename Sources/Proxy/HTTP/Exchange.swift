@@ -37,6 +37,7 @@ final class Exchange {
     var replayBody: ByteBuffer?
     /// What the route sets for the request; nil when it only names a pool.
     var route: RouteSettings?
+    var sender = RequestIdentity()
     /// What few exchanges need.
     var extras: ExchangeExtras?
 
@@ -223,8 +224,8 @@ final class Exchange {
             self.hashKey = pool.settings.hashKey.key(self.view(raw))
         }
         self.session = pool.roster.sticky.map { Session(of: self.view(raw), in: $0, of: pool) }
-        if let proven = self.proven { self.identifyClient(by: proven, raw) }
         var forwarding = routed
+        if let proven = self.proven { forwarding.changes = self.changes(telling: proven, raw) }
         forwarding.answersExpect = self.parser.request.expectsContinue && RequestBuffering.holdsBody(of: self, pool)
         if self.parser.request.logsInConnection { self.useExtras().logsInConnection = true }
         self.requestHead = RequestWriter.write(self, raw, pool, forwarding, upgrade: upgrade, maxForwards: maxForwards)
@@ -378,5 +379,6 @@ final class Exchange {
         if self.connection.listener.isLogged { self.worker.requests.note(self, reason, now: now) }
         if let extras, reason != .banned { Accounting.judgeSuspects(of: self, extras) }
         if let line = self.logLine.take() { Accounting.end(line, of: self, extras, reason, trace: trace, now: now) }
+        self.sender.forget()
     }
 }

@@ -19,12 +19,6 @@ final class ExchangeExtras {
     var knownTags: [UInt8]?
     /// Nil once all is known that the pick of a backend needs.
     var pause: Pause?
-    /// The fields that say who the client is, once it has proven that.
-    var proven: ProvenFields?
-    /// What was taken out of the request's head.
-    var signInCookies: SignInCookies?
-    /// The user's name, once it is proven; empty where there is none.
-    var user = ""
     /// Bytes of a body that was inspected and not yet sent to the backend.
     var waitingBytes = 0
     /// Whether the request has a login that counts for the backend's whole connection.

@@ -24,6 +24,14 @@ struct SignInCookies: Sendable {
         }
     }
 
+    private mutating func add(_ pair: CookiePairs.Pair) {
+        self.list += UnsafeRawBufferPointer(rebasing: pair.text[Self.prefix.utf8CodeUnitCount...])
+        self.list.append(UInt8(ascii: ";"))
+    }
+
+    /// Keeps their memory for those of another request.
+    mutating func removeAll() { if !self.list.isEmpty { self.list.removeAll(keepingCapacity: true) } }
+
     /// The rest of the names that begin so.
     func names(after beginning: String) -> [String] {
         self.list.withUnsafeBytes { list in
@@ -59,20 +67,16 @@ struct SignInCookies: Sendable {
         _ goOn: (UnsafeRawBufferPointer) -> Destination
     ) -> Destination {
         let parser = exchange.parser
-        var (cookies, hasOwn, lines) = (Self(), false, ByteRange?.none)
+        var lines: ByteRange?
         for index in 0..<parser.fieldCount where parser.field(index).known == .cookie {
             let field = parser.field(index)
             lines = ByteRange(from: lines?.offset ?? field.line.offset, to: field.line.end)
             var pairs = CookiePairs(field.value.slice(of: raw))
             while let pair = pairs.next() {
-                guard self.isOwn(pair) else { continue }
-                if hasOwn { cookies.list.append(UInt8(ascii: ";")) }
-                cookies.list += UnsafeRawBufferPointer(rebasing: pair.text[self.prefix.utf8CodeUnitCount...])
-                hasOwn = true
+                if self.isOwn(pair) { exchange.sender.cookies.add(pair) }
             }
         }
-        guard let lines, hasOwn else { return goOn(raw) }
-        exchange.useExtras().signInCookies = cookies
+        guard let lines, !exchange.sender.cookies.list.isEmpty else { return goOn(raw) }
         let changed = ChangedHead.useForGood(
             for: exchange,
             raw,

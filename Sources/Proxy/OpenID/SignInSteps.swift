@@ -24,7 +24,7 @@ final class SignInSteps: Sendable {
         let cookies: SignInCookies
         let query: [String: String]
 
-        init(_ request: RequestView, cookies: SignInCookies?) {
+        init(_ request: RequestView, cookies: SignInCookies) {
             func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
             let head = request.parser.request
             self.host = SignInSteps.host(request.askedHost)
@@ -39,7 +39,7 @@ final class SignInSteps: Sendable {
             let written = target.map { $0 > 0x20 && $0 < 0x7F ? String(Unicode.Scalar($0)) : PercentText.escaped([$0]) }
                 .joined()
             (self.origin, self.target, self.cookies) = (
-                origin, written.hasPrefix("/") ? written : "/", cookies ?? SignInCookies()
+                origin, written.hasPrefix("/") ? written : "/", cookies
             )
             self.isOfOtherSite = ["cross-site", "same-site"].contains(Self.fields.site.withFirst(in: request, text))
             let pairs = QueryPairs(head.query.slice(of: request.bytes))

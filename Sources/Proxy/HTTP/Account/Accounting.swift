@@ -40,8 +40,8 @@ enum Accounting {
     }
 
     /// The user's name, or the subject of the client's certificate; empty for a client that has proven neither.
-    private static func user(of exchange: Exchange, _ extras: ExchangeExtras?) -> String {
-        if let user = extras?.user, !user.isEmpty { return user }
+    private static func user(of exchange: Exchange) -> String {
+        if !exchange.sender.user.isEmpty { return exchange.sender.user }
         return exchange.connection.clientTLS?.subject ?? ""
     }
 
@@ -64,7 +64,7 @@ enum Accounting {
         log.end(
             &line,
             record: record,
-            user: self.user(of: exchange, extras),
+            user: self.user(of: exchange),
             reason: reason,
             fault: extras?.fault,
             failedAttempts: extras?.failedAttempts ?? "",

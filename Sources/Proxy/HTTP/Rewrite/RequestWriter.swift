@@ -93,6 +93,7 @@ enum RequestWriter {
             }
             if let route = exchange.route { rewrite.changes = route.requestChanges }
             if let written = exchange.extras?.written?.requestChanges { rewrite.changes = written }
+            if let changes = forwarding.changes { rewrite.changes = changes }
             rewrite.dropsExpect = forwarding.answersExpect
             if forwarding.hasSplitCookie { rewrite.ownCookie = SplitCookie.nameBytes }
             if let origin = connection.origin, !connection.client.trust.isEmpty {
@@ -135,9 +136,10 @@ enum RequestWriter {
 }
 
 extension Exchange {
-    /// Puts what the client has proven into the place of what it has sent itself, in the head that is about to be rewritten: that is
-    /// how backends hear who it is.
-    func identifyClient(by proven: ProvenFields, _ raw: UnsafeRawBufferPointer) {
+    /// The route's changes of the request, and those by which backends hear who the client is; nil where the route's are enough.
+    ///
+    /// They put what the client has proven into the place of what it has sent itself.
+    func changes(telling proven: ProvenFields, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
         let parser = self.parser
         var sent: [String] = []
         for index in 0..<parser.fieldCount {
@@ -146,18 +148,14 @@ extension Exchange {
         }
         let changes = self.extras?.written?.requestChanges ?? self.route?.requestChanges
         let all = proven.lines.all
-        if changes == nil, sent.isEmpty {
-            if !all.isEmpty { self.changeRequest(to: proven.lines.onlyChanges) }
-            return
-        }
+        if changes == nil, sent.isEmpty { return all.isEmpty ? nil : proven.lines.onlyChanges }
         // What the route itself writes goes first, and may have what is proven in it.
         let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
-        guard !sent.isEmpty || !lines.isEmpty else { return }
+        guard !sent.isEmpty || !lines.isEmpty else { return nil }
         let isAsPrepared = sent.isEmpty && lines.count == all.count
-        self.changeRequest(
-            by: isAsPrepared
-                ? proven.lines.changes : HeadChanges(nil, dropping: sent + lines.map(\.name), adding: lines)
-        )
+        let fields =
+            isAsPrepared ? proven.lines.changes : HeadChanges(nil, dropping: sent + lines.map(\.name), adding: lines)
+        return RequestChanges(changes, followedBy: fields)
     }
 
     /// Decides which trailers of a chunked request are forwarded.

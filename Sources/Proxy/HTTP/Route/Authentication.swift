@@ -39,7 +39,7 @@ enum Authentication {
     static func look(
         at request: RequestView,
         token: [UInt8]?,
-        cookies: SignInCookies?,
+        cookies: SignInCookies,
         by gate: RouteAccess.Gate,
         now: UInt64
     ) -> Finding {
@@ -113,7 +113,7 @@ enum Authentication {
             let destination = exchange.enter(held.route, verdict, raw)
             guard case .admitted = verdict else { return destination }
             let prepared = exchange.prepare(for: destination, raw)
-            if exchange.extras?.proven != nil { Accounting.describeAgain(exchange, raw) }
+            if exchange.sender.fields != nil { Accounting.describeAgain(exchange, raw) }
             return prepared
         }
     }
@@ -160,12 +160,10 @@ extension Exchange {
         _ token: [UInt8]?,
         _ raw: UnsafeRawBufferPointer
     ) -> Destination {
-        // Their memory is free again for the next request.
-        let cookies = self.extras?.signInCookies.take()
         let finding = Authentication.look(
             at: self.view(raw),
             token: token,
-            cookies: cookies,
+            cookies: self.sender.cookies,
             by: gate,
             now: self.worker.now
         )
@@ -179,7 +177,7 @@ extension Exchange {
         guard let clients = self.connection.listener.settings.signIns?.steps(askedBy: request),
             let step = clients.first?.step(at: request.path)
         else { return nil }
-        let visit = SignInSteps.Visit(request, cookies: self.extras?.signInCookies)
+        let visit = SignInSteps.Visit(request, cookies: self.sender.cookies)
         let finding = Authentication.Finding.awaited { await SignInSteps.answer(step, visit, by: clients) }
         return self.hold(.authentication(UnprovenRequest(self, raw, route: nil, finding: finding)))
     }
@@ -190,32 +188,33 @@ extension Exchange {
         _ verdict: Authentication.Verdict,
         _ raw: UnsafeRawBufferPointer
     ) -> Destination {
-        let extras = self.useExtras()
         switch verdict {
         case .admitted(let client, let cookies):
             guard let route else { return .refusal(Refusal(.internalError)) }
             // From here on the request has the fields that say who the client is.
-            extras.user = client.user
+            self.sender.user = client.user
             let names = route.access.identityNames
             if !names.isEmpty {
-                extras.proven = ProvenFields(self.connection.listener.proven, proving: names, client.lines)
+                self.sender.fields = ProvenFields(self.connection.listener.proven, proving: names, client.lines)
             }
             let destination = self.goOn(by: route, raw)
             if !cookies.isEmpty { self.changeAnswer(adding: cookies) }
             return destination
         case .refused(let cause, let challenge):
+            let extras = self.useExtras()
             extras.fault = AnswerFault(cause)
             extras.hasFailedToSignIn = challenge != nil && cause != Authentication.noCredentials
             if let challenge { self.changeAnswer(adding: [("WWW-Authenticate", Array(challenge.utf8))]) }
             return .refusal(Refusal(.unauthorized))
         case .answered(let answer, let cause):
+            let extras = self.useExtras()
             extras.fault = AnswerFault(cause)
             extras.hasFailedToSignIn =
                 answer.status == 401 && Authentication.authorization.withFirst(in: self.view(raw)) { $0 != nil }
             if route == nil, answer.status == 400 || answer.status == 403 { extras.hasFailedToSignIn = true }
             return .answer(answer)
         case .unknown(let cause):
-            extras.fault = AnswerFault(cause)
+            self.useExtras().fault = AnswerFault(cause)
             return .refusal(Refusal(.authUnavailable))
         }
     }

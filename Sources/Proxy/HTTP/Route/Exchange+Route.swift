@@ -34,7 +34,7 @@ extension Exchange {
     ///
     /// All that may depend on that comes here: limits, texts and the choice of the pool.
     func goOn(by route: GatedRoute, _ raw: UnsafeRawBufferPointer) -> Destination {
-        if self.extras?.proven != nil, let templates = route.actions.templates {
+        if self.sender.fields != nil, let templates = route.actions.templates {
             self.write(templates, route.access, raw)
         }
         if let refusal = self.refusal(by: route.postponed, raw) { return .refusal(refusal) }
@@ -148,19 +148,6 @@ extension Exchange {
             dropping: CrossOriginRules.fieldNames,
             adding: lines.map { ($0.name, Array($0.value.utf8)) }
         )
-    }
-
-    /// Changes fields of the request beyond what the route does.
-    func changeRequest(by fields: HeadChanges) {
-        let present = self.extras?.written?.requestChanges ?? self.route?.requestChanges
-        self.changeRequest(to: RequestChanges(present, followedBy: fields))
-    }
-
-    /// Changes the request in the place of what the route does.
-    func changeRequest(to changes: RequestChanges) {
-        let extras = self.useExtras()
-        if extras.written == nil { extras.written = RouteTemplates.Written() }
-        extras.written?.requestChanges = changes
     }
 
     /// Adds the listener's fields for pages of other origins to the answer of a request without a route, and returns who answers it.

@@ -86,4 +86,6 @@ struct Forwarding {
     var hasSplitCookie = false
     /// Whether this node answers `Expect: 100-continue` itself, so that the backend does not get the field.
     var answersExpect = false
+    /// In the place of the route's changes, where backends hear who the client is; else nil.
+    var changes: RequestChanges?
 }
