@@ -6,6 +6,7 @@ import HTTPWire
 import NIOConcurrencyHelpers
 import Routing
 import Sharing
+import Synchronization
 
 /// `openid` on a route: lets people in by their cookies and programs by their tokens, and leads browsers to the sign-in.
 final class SignInGate: Sendable {
@@ -20,6 +21,9 @@ final class SignInGate: Sendable {
         /// Nil for a cookie that only refers to what the cluster keeps.
         let client: ProvenClient?
         let isAllowed: Bool
+        /// Until when the cookie lets its owner in as it is, as long as the table of sessions has had no more than so many changes.
+        let goodUntil = Atomic<UInt64>(0)
+        let goodAtChanges = Atomic<UInt64>(0)
 
         init(_ session: SignInSession, text: [UInt8], host: String, rules: Route.OpenID) {
             (self.text, self.host, self.id, self.revision) = (text, host, session.id, session.revision)
@@ -53,17 +57,26 @@ final class SignInGate: Sendable {
     }
 
     /// What is known of a request's sender; nil where its token decides.
-    func look(at request: RequestView, cookies: SignInCookies?, hasToken: @autoclosure () -> Bool) -> Authentication
+    func look(at request: RequestView, cookies: SignInCookies, hasToken: @autoclosure () -> Bool) -> Authentication
         .Finding?
     {
-        let now = WallClock.milliseconds
-        guard let shown = cookies?.withValue(of: self.mark, { self.person($0, at: request.askedHost) }),
-            let person = self.newest(shown, now: now)
-        else {
+        let (now, changes) = (WallClock.milliseconds, self.keeper.table.changes)
+        let shown = cookies.withValue(of: self.mark) { self.person($0, at: request.askedHost) }
+        if let shown, shown.goodAtChanges.load(ordering: .acquiring) == changes,
+            now < shown.goodUntil.load(ordering: .relaxed), let client = shown.client
+        {
+            return .known(.admitted(client))
+        }
+        guard let shown, let person = self.newest(shown, now: now) else {
             if hasToken() { return nil }
             guard Self.readers.include(request) else { return .known(Self.stranger) }
             let visit = SignInSteps.Visit(request, cookies: cookies)
             return .awaited { await self.steps.begin(visit) }
+        }
+        if person === shown, shown.isAllowed {
+            let pause = self.keeper.table[SessionKeeper.Kind.pause.key(shown.id)]?.end ?? 0
+            shown.goodUntil.store(min(shown.end, max(shown.refreshTimes.due, pause)), ordering: .relaxed)
+            shown.goodAtChanges.store(changes, ordering: .releasing)
         }
         guard now >= person.refreshTimes.due, !self.keeper.isSettled(person.id, revision: person.revision) else {
             return .known(self.verdict(on: person, shown: shown, isBrowser: Self.readers.include(request)))
