@@ -33,7 +33,7 @@ export APUS
 step "speed at a glance" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
 step "times of a cluster" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
 step "times of the page" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
-step "the cost of a sign-in's cookie" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-openid.sh"
+step "the cost of a sign-in's cookie" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_ROOT/Integration/check-openid.sh"
 step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
 step "what bans cost" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
