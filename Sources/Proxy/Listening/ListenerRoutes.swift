@@ -98,10 +98,13 @@ final class ListenerRoutes: Sendable {
     /// By group and route, the access rules; empty where no route has any, as is each such group's.
     var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
 
-    /// A route as it is configured, and its number among all of the listener, from 1; nil where there is none.
-    func route(at place: RoutePlace) -> (route: Route, number: Int)? {
+    /// What spans need of a route, with its number among all of the listener, from 1; nil where there is no such route.
+    func label(at place: RoutePlace) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
-        return place.index < routes.count ? (routes[place.index], self.starts[place.group] + place.index + 1) : nil
+        guard place.index < routes.count else { return nil }
+        return (
+            routes[place.index].isTraced, routes[place.index].match.path, self.starts[place.group] + place.index + 1
+        )
     }
 }
 

@@ -80,18 +80,18 @@ enum Spans {
 
     /// Notes the route; it may leave its requests without spans.
     static func follow(_ exchange: Exchange, by place: RoutePlace) {
-        // The node's own requests have a route that their listener may lack.
-        guard let (route, number) = exchange.connection.listener.settings.routes.route(at: place) else { return }
+        // A request to a service of `forward_auth` has a route of its own, which its listener may not have.
+        guard let route = exchange.connection.listener.settings.routes.label(at: place) else { return }
         guard route.isTraced else {
             exchange.span = nil
             return
         }
         guard var span = exchange.span.take() else { return }
         if span.isRecorded {
-            span.paths = route.match.path?.label ?? ""
+            span.paths = route.path?.label ?? ""
             if !span.paths.isEmpty { span.add("http.route", span.paths) }
             // As metrics have it.
-            span.add("apus.route", "\(number)")
+            span.add("apus.route", "\(route.number)")
         }
         exchange.span = span
     }
