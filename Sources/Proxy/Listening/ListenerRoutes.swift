@@ -107,34 +107,3 @@ final class ListenerRoutes: Sendable {
         )
     }
 }
-
-/// The requests that each of a listener's routes has matched on one event loop.
-struct RouteCounts {
-    /// By group and route, as far as there were any.
-    private var counts: [[UInt64]] = []
-
-    mutating func count(_ place: RoutePlace) {
-        while self.counts.count <= place.group { self.counts.append([]) }
-        while self.counts[place.group].count <= place.index { self.counts[place.group].append(0) }
-        self.counts[place.group][place.index] &+= 1
-    }
-
-    /// Forgets the counts of groups that have been compiled again, or whose routes have other numbers, by which reports know them.
-    mutating func replace(_ old: ListenerRoutes, by new: ListenerRoutes) {
-        self.counts.removeLast(max(0, self.counts.count - new.starts.count))
-        for group in self.counts.indices
-        where old.router.groups[group] !== new.router.groups[group] || old.starts[group] != new.starts[group] {
-            self.counts[group] = []
-        }
-    }
-
-    /// By the index among all routes.
-    func all(of routes: ListenerRoutes) -> [UInt64] {
-        var all: [UInt64] = []
-        for (start, counts) in zip(routes.starts, self.counts) where !counts.isEmpty {
-            all += repeatElement(0, count: start - all.count)
-            all += counts
-        }
-        return all
-    }
-}
