@@ -66,9 +66,10 @@ extension Discovery {
         /// The lists that pools need, as far as they are known.
         private(set) var lists: KnownLists
         private var pools: [String: Watched] = [:]
-        /// The pools as they are configured, and as they were last reported; with the indices of those that serve UDP.
+        /// The pools as they are configured, and as they were last reported.
         private var configured: ChunkedList<Pool> = []
         private var reported: ChunkedList<Pool> = []
+        /// Indices of the pools that serve UDP.
         private var forDatagrams: Set<Int> = []
         private var additions: [String: [BackendAddition]] = [:]
         /// By the name of a supplied list, the pools that are made of it.

@@ -51,7 +51,9 @@ package struct CookiePairs {
         return nil
     }
 
-    /// The list's end where there is none; values have up to 4 KiB, so eight bytes are looked at in one step.
+    /// The index of the next semicolon, or else the list's end.
+    ///
+    /// Values have up to 4 KiB, so it compares eight bytes at a time.
     private func semicolon(from start: Int) -> Int {
         let ones: UInt64 = 0x0101_0101_0101_0101
         var index = start

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// Knows which Ingresses have which host, and so what each has to know of the others.
 ///
-/// It knows the truth of a host if it is given all Ingresses that name that host or the wildcard above it.
+/// What it says of a host is right if it was given all Ingresses that name that host or the wildcard above it.
 struct HostBook {
     /// The oldest first.
     private let ingresses: [ServedIngress]

@@ -14,7 +14,7 @@ final class BundleShelf: Sendable {
     private static let partSize = 256 << 10
     /// Bundles that are held at a time, and for how long after their last use.
     private static let limits = (count: 4, time: Duration.seconds(30))
-    /// How long one is held after its last use that the disk has too.
+    /// How long a bundle that is on the disk stays in memory after a member got a part of it.
     private static let storedTime = Duration.seconds(2)
     /// How long a member is asked in vain before the next one is.
     private static let sourcePatience = Duration.seconds(5)

@@ -12,7 +12,7 @@ final class MemberQuestions: Sendable {
         fileprivate let line: [UInt8]
         fileprivate let isPatient: Bool
 
-        /// `isPatient`: Whether answers get seconds, since they are long or must not be missed on a busy network.
+        /// `isPatient`: Whether a member has four seconds to answer, since its answers are long.
         init(_ name: String, isPatient: Bool = false) {
             (self.line, self.isPatient) = (Array("\(name) 1\n".utf8), isPatient)
         }

@@ -20,7 +20,7 @@ extension Exchange {
     }
 
     /// The fields that say who the client is; nil where its listener has none.
-    var proven: ProvenFields? { self.sender.fields ?? self.connection.listener.proven }
+    var proven: ProvenFields? { self.identity.fields ?? self.connection.listener.proven }
 
     /// Bytes of the request's body at most.
     var bodySizeMax: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.bodySizeMax }

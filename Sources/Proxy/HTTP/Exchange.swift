@@ -37,7 +37,7 @@ final class Exchange {
     var replayBody: ByteBuffer?
     /// What the route sets for the request; nil when it only names a pool.
     var route: RouteSettings?
-    var sender = RequestIdentity()
+    var identity = RequestIdentity()
     /// What few exchanges need.
     var extras: ExchangeExtras?
 
@@ -379,6 +379,6 @@ final class Exchange {
         if self.connection.listener.isLogged { self.worker.requests.note(self, reason, now: now) }
         if let extras, reason != .banned { Accounting.judgeSuspects(of: self, extras) }
         if let line = self.logLine.take() { Accounting.end(line, of: self, extras, reason, trace: trace, now: now) }
-        self.sender.forget()
+        self.identity.forget()
     }
 }

@@ -63,7 +63,7 @@ final class ListenerRoutes: Sendable {
     /// By group, how many routes all groups before it have.
     let starts: [Int]
     private let groups: [Group]
-    /// The listener without all that the groups do not depend on.
+    /// The settings that the groups were compiled for: the listener without its added routes and its TLS.
     private let model: Listener
 
     /// Compiles the routes of a listener; throws what is wrong with one.
@@ -95,7 +95,7 @@ final class ListenerRoutes: Sendable {
         self.router = Router(groups: groups.map(\.compiled), countsPaths: listener.countsPaths)
     }
 
-    /// By group and route, the access rules; empty where no route has any, as is each such group's.
+    /// The access rules by group and route; a list is empty where none of its routes has any.
     var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
 
     /// What spans need of a route, with its number among all of the listener, from 1; nil where there is no such route.

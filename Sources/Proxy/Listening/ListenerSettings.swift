@@ -11,7 +11,7 @@ import Routing
 struct ListenerSettings: Sendable {
     let name: String
     let routes: ListenerRoutes
-    /// That of ``routes``, as are ``access`` and ``signIns``, but for the node's own requests.
+    /// Taken from ``routes``, like ``access`` and ``signIns``; a copy for the node's own requests replaces all three.
     var router: Router
     var access: [[RouteAccess?]]
     /// Nil where no listener of the node has `openid`.

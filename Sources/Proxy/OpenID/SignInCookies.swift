@@ -73,11 +73,11 @@ struct SignInCookies: Sendable {
             lines = ByteRange(from: lines?.offset ?? field.line.offset, to: field.line.end)
             var pairs = CookiePairs(field.value.slice(of: raw))
             while let pair = pairs.next() {
-                if self.isOwn(pair) { exchange.sender.cookies.add(pair) }
+                if self.isOwn(pair) { exchange.identity.cookies.add(pair) }
             }
         }
-        guard let lines, !exchange.sender.cookies.list.isEmpty else { return goOn(raw) }
-        let changed = ChangedHead.useForGood(
+        guard let lines, !exchange.identity.cookies.list.isEmpty else { return goOn(raw) }
+        let changed = ChangedHead.useWithoutRestoring(
             for: exchange,
             raw,
             in: lines,

@@ -21,8 +21,9 @@ final class SignInGate: Sendable {
         /// Nil for a cookie that only refers to what the cluster keeps.
         let client: ProvenClient?
         let isAllowed: Bool
-        /// Until when the cookie lets its owner in as it is, as long as the table of sessions has had no more than so many changes.
+        /// Until when the cookie is accepted without a look at the table of sessions.
         let goodUntil = Atomic<UInt64>(0)
+        /// How many changes that table had then; any further one ends ``goodUntil``, since it may be a sign-out.
         let goodAtChanges = Atomic<UInt64>(0)
 
         init(_ session: SignInSession, text: [UInt8], host: String, rules: Route.OpenID) {

@@ -41,7 +41,7 @@ enum Accounting {
 
     /// The user's name, or the subject of the client's certificate; empty for a client that has proven neither.
     private static func user(of exchange: Exchange) -> String {
-        if !exchange.sender.user.isEmpty { return exchange.sender.user }
+        if !exchange.identity.user.isEmpty { return exchange.identity.user }
         return exchange.connection.clientTLS?.subject ?? ""
     }
 

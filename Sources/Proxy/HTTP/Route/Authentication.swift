@@ -113,7 +113,7 @@ enum Authentication {
             let destination = exchange.enter(held.route, verdict, raw)
             guard case .admitted = verdict else { return destination }
             let prepared = exchange.prepare(for: destination, raw)
-            if exchange.sender.fields != nil { Accounting.describeAgain(exchange, raw) }
+            if exchange.identity.fields != nil { Accounting.describeAgain(exchange, raw) }
             return prepared
         }
     }
@@ -163,7 +163,7 @@ extension Exchange {
         let finding = Authentication.look(
             at: self.view(raw),
             token: token,
-            cookies: self.sender.cookies,
+            cookies: self.identity.cookies,
             by: gate,
             now: self.worker.now
         )
@@ -177,7 +177,7 @@ extension Exchange {
         guard let clients = self.connection.listener.settings.signIns?.steps(askedBy: request),
             let step = clients.first?.step(at: request.path)
         else { return nil }
-        let visit = SignInSteps.Visit(request, cookies: self.sender.cookies)
+        let visit = SignInSteps.Visit(request, cookies: self.identity.cookies)
         let finding = Authentication.Finding.awaited { await SignInSteps.answer(step, visit, by: clients) }
         return self.hold(.authentication(UnprovenRequest(self, raw, route: nil, finding: finding)))
     }
@@ -192,10 +192,10 @@ extension Exchange {
         case .admitted(let client, let cookies):
             guard let route else { return .refusal(Refusal(.internalError)) }
             // From here on the request has the fields that say who the client is.
-            self.sender.user = client.user
+            self.identity.user = client.user
             let names = route.access.identityNames
             if !names.isEmpty {
-                self.sender.fields = ProvenFields(self.connection.listener.proven, proving: names, client.lines)
+                self.identity.fields = ProvenFields(self.connection.listener.proven, proving: names, client.lines)
             }
             let destination = self.goOn(by: route, raw)
             if !cookies.isEmpty { self.changeAnswer(adding: cookies) }

@@ -56,11 +56,11 @@ enum ChangedHead {
     ) -> Result? {
         let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.headLimits)
         defer { _ = parser.parseRequest(raw, limits: limits) }
-        return self.useForGood(for: exchange, raw, in: place, write: write, body)
+        return self.useWithoutRestoring(for: exchange, raw, in: place, write: write, body)
     }
 
     /// The same where nothing looks at the client's own head afterwards, so that it is not parsed again.
-    static func useForGood<Result>(
+    static func useWithoutRestoring<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
         in place: ByteRange,

@@ -34,7 +34,7 @@ extension Exchange {
     ///
     /// All that may depend on that comes here: limits, texts and the choice of the pool.
     func goOn(by route: GatedRoute, _ raw: UnsafeRawBufferPointer) -> Destination {
-        if self.sender.fields != nil, let templates = route.actions.templates {
+        if self.identity.fields != nil, let templates = route.actions.templates {
             self.write(templates, route.access, raw)
         }
         if let refusal = self.refusal(by: route.postponed, raw) { return .refusal(refusal) }
