@@ -41,7 +41,13 @@ final class PlayedBrowser {
             + (method == "POST" ? ["Content-Length: 3"] : [])
         let client = try (node ?? self.node).client()
         defer { client.close() }
-        let answer = try client.exchange(lines.joined(separator: "\r\n") + "\r\n\r\n" + (method == "POST" ? "a=1" : ""))
+        let answer: Message
+        do {
+            answer = try client.exchange(lines.joined(separator: "\r\n") + "\r\n\r\n" + (method == "POST" ? "a=1" : ""))
+        } catch {
+            let warnings = (node ?? self.node).warnings.now
+            throw WireError.malformed("\(error) for \(lines[0]), \(mode); the node's warnings: \(warnings)")
+        }
         for field in answer.values("set-cookie") {
             let pair = field.prefix { $0 != ";" }.split(separator: "=", omittingEmptySubsequences: false)
             self.cookies.removeAll { $0.name == pair[0] }
