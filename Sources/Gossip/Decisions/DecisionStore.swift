@@ -1,3 +1,5 @@
+import Base
+
 /// Operators' decisions: the last writer's for each subject, those taken back included for a while.
 struct DecisionStore: Sendable {
     /// The result of adding a decision.
@@ -132,14 +134,7 @@ struct DecisionStore: Sendable {
     }
 
     /// Where the decision about a subject is in ``all``, or belongs.
-    private func index(of subject: Decision.Subject) -> Int {
-        var (low, high) = (0, all.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if all[middle].subject < subject { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
+    private func index(of subject: Decision.Subject) -> Int { all.partitionPoint { $0.subject >= subject } }
 }
 
 extension UInt64 {

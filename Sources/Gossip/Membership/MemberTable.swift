@@ -162,13 +162,5 @@ struct MemberTable: Sendable {
     }
 
     /// The position of a name in ``sorted``, or the one to insert it at.
-    private func position(of name: String) -> Int {
-        var low = 0
-        var high = sorted.count
-        while low < high {
-            let middle = (low + high) / 2
-            if entries[sorted[middle]].identity.name < name { low = middle + 1 } else { high = middle }
-        }
-        return low
-    }
+    private func position(of name: String) -> Int { sorted.partitionPoint { entries[$0].identity.name >= name } }
 }

@@ -23,12 +23,8 @@ package final class AddressList: Sendable {
     package func contains(_ address: IPAddress) -> Bool {
         let number: Number = (address.high, address.low)
         return self.contents.withLock { contents in
-            var (low, high) = (0, contents.ranges.count)
-            while low < high {
-                let middle = (low + high) / 2
-                if contents.ranges[middle].last < number { low = middle + 1 } else { high = middle }
-            }
-            return low < contents.ranges.count && contents.ranges[low].first <= number
+            let index = contents.ranges.partitionPoint { $0.last >= number }
+            return index < contents.ranges.count && contents.ranges[index].first <= number
         }
     }
 
