@@ -70,7 +70,7 @@ struct JoinedParts {
         }
         for new in come {
             if !new.content.faults.isEmpty { faulty[new.part.origin] = new }
-            if !new.content.certificates.isEmpty { certifying[new.part.origin] = new }
+            if new.hasCertificates { certifying[new.part.origin] = new }
             if let reason = refusal(of: new, poolCount: configuration.pools.count - freed.count) {
                 refusals.append(AgedFault(PartFault(origin: new.part.origin, path: "", message: reason), of: new.part))
                 continue
@@ -81,7 +81,13 @@ struct JoinedParts {
             }
         }
         closeGaps(at: Array(freed.values), among: parts)
-        if Self.certificates(of: gone) != Self.certificates(of: come) { supplyCertificates() }
+        let (before, after) = (gone.filter(\.hasCertificates), come.filter(\.hasCertificates))
+        if !before.elementsEqual(
+            after,
+            by: { $0.part.age == $1.part.age && $0.content.certificates == $1.content.certificates }
+        ) {
+            supplyCertificates()
+        }
         let hasOtherFaults = updateRoutes()
         if hasOtherFaults || !refusals.isEmpty || Self.faults(of: gone) != Self.faults(of: come) { listFaults() }
     }
@@ -144,14 +150,10 @@ struct JoinedParts {
         return hasOtherFaults
     }
 
-    private static func certificates(of parts: [ReadPart]) -> [SuppliedCertificate] {
-        parts.flatMap(\.content.certificates)
-    }
-
     /// Many objects may name one certificate, which is kept once with the hosts of all.
     private mutating func supplyCertificates() {
         var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
-        for certificate in Self.certificates(of: Self.byAge(certifying)) {
+        for certificate in Self.byAge(certifying).flatMap(\.content.certificates) {
             if let index = indices[certificate.name] {
                 certificates[index].hosts += certificate.hosts
             } else {
@@ -180,4 +182,8 @@ struct JoinedParts {
         faults = (Self.faults(of: faulty) + refusals + ofRoutes).sorted { $0.age < $1.age }.map(\.fault)
         faults += tlsFaults.sorted { $0.key < $1.key }.map(\.value)
     }
+}
+
+extension ReadPart {
+    fileprivate var hasCertificates: Bool { !content.certificates.isEmpty }
 }
