@@ -1,107 +1,192 @@
 import ApusConfiguration
+import Base
 
-/// Knows which Ingresses have which host, and so what each has to know of the others.
-///
-/// What it says of a host is right if it was given all Ingresses that name that host or the wildcard above it.
-struct HostBook {
-    /// The oldest first.
-    private let ingresses: [ServedIngress]
+/// Knows which Ingresses have which host and path, and so what each has to know of the others, and whom a change of one concerns.
+struct HostBook: Sendable {
+    private struct Place: Hashable {
+        let host: String
+        let path: String
+    }
+
+    /// Bytes of the longest path and query for which another Ingress is looked for, prefix by prefix.
+    private static let targetMax = 2_048
+
     private let source: KubernetesSource
-    private var facts: [String: HostFacts] = [:]
-    /// By host, the indices of the Ingresses that may use it, and of canaries that name it.
-    private var users: [String: [Int]] = [:]
-    private var canaries: [String: [Int]] = [:]
+    private let defaults: IngressDefaults
+    private var hosts: [String: IngressHost] = [:]
+    /// The Ingresses that may serve a path, and the canaries for it; the oldest first.
+    private var mains: [Place: [ServedIngress]] = [:]
+    private var canaries: [Place: [ServedIngress]] = [:]
+    /// By the host and then the target of a URL, the keys of the Ingresses that ask there who gets in.
+    private var askers: [String: [String: Set<String>]] = [:]
+    /// The hosts whose uses have changed since the last ``settle()``.
+    private var changed: Set<String> = []
 
-    init(_ all: [ServedIngress], source: KubernetesSource) {
-        let ages = all.map { ($0.created, $0.key) }
-        let order = all.indices.sorted { ages[$0] < ages[$1] }
-        ingresses = order.map { all[$0] }
-        self.source = source
-        for (index, served) in ingresses.enumerated() {
-            for host in served.hosts {
-                if served.isCanary { canaries[host, default: []].append(index) } else { add(host, as: host, of: index) }
-            }
-        }
-        // A rule goes before an alias, however old that is.
-        for (index, served) in ingresses.enumerated() where !served.isCanary {
-            for alias in served.furtherHosts where facts[alias] == nil {
-                add(alias, as: served.hosts[0], of: index)
-            }
-        }
-    }
-
-    /// `named`: The host of the rules that it gets.
-    private mutating func add(_ host: String, as named: String, of index: Int) {
-        let served = ingresses[index]
-        guard otherOwner(of: host, than: served.namespace) == nil else { return }
-        var known = facts[host] ?? HostFacts(first: served.key, owner: served.namespace)
-        if known.owner == served.namespace {
-            if served.tls(for: host) != nil { known.secured = known.secured ?? served.key }
-            if served.closesHosts { known.closed = known.closed ?? served.key }
-            if served.ingress.spec.defaultBackend != nil { known.fallback = known.fallback ?? served.key }
-        }
-        if served.usesExpressions { known.expressionUsers.insert(served.namespace) }
-        known.hasRoot = known.hasRoot || served.paths.contains { $0.host == named && $0.isRoot }
-        facts[host] = known
-        users[host, default: []].append(index)
-    }
+    init(source: KubernetesSource, defaults: IngressDefaults) { (self.source, self.defaults) = (source, defaults) }
 
     static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
 
-    /// The namespace that keeps a host to itself, also by an older wildcard; nil where this one may use it.
+    // MARK: Changes
+
+    mutating func add(_ served: ServedIngress) {
+        for place in Self.places(of: served) {
+            func insert(_ list: inout [ServedIngress]) {
+                list.insert(served, at: list.partitionPoint { served.isOlder(than: $0) })
+            }
+            if served.isCanary { insert(&canaries[place, default: []]) } else { insert(&mains[place, default: []]) }
+        }
+        for (host, use) in Self.uses(of: served) {
+            hosts[host, default: IngressHost()].insert(use)
+            changed.insert(host)
+        }
+        if let url = askedURL(of: served) { askers[url.host, default: [:]][url.path, default: []].insert(served.key) }
+    }
+
+    /// Removes an Ingress that was added.
+    mutating func remove(_ served: ServedIngress) {
+        for place in Self.places(of: served) {
+            func remove(_ list: inout [ServedIngress]?) {
+                list?.removeAll { $0 === served }
+                if list?.isEmpty == true { list = nil }
+            }
+            if served.isCanary { remove(&canaries[place]) } else { remove(&mains[place]) }
+        }
+        for (host, use) in Self.uses(of: served) {
+            hosts[host]?.remove(use)
+            changed.insert(host)
+        }
+        guard let url = askedURL(of: served) else { return }
+        askers[url.host]?[url.path]?.remove(served.key)
+        if askers[url.host]?[url.path]?.isEmpty == true { askers[url.host]?[url.path] = nil }
+        if askers[url.host]?.isEmpty == true { askers[url.host] = nil }
+    }
+
+    /// Keys of the Ingresses to which one matters by its paths: its canaries, those whose canary it is, and those that ask it.
+    func neighbours(of served: ServedIngress) -> [String] {
+        Self.places(of: served).flatMap { place in
+            let asking = (askers[place.host] ?? [:]).filter { $0.key.hasPrefix(place.path) }.flatMap(\.value)
+            return ((served.isCanary ? mains[place] : canaries[place]) ?? []).map(\.key) + asking
+        }
+    }
+
+    /// Finds out what holds for the hosts that have changed; returns the keys of the Ingresses for which that is something else now.
+    mutating func settle() -> Set<String> {
+        var (concerned, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
+        var wildcards: Set<String> = []
+        for wildcard in changed.subtracting(others) {
+            let first = hosts[wildcard]?.summary.first
+            settle(wildcard, concerned: &concerned)
+            if hosts[wildcard]?.summary.first != first { wildcards.insert(wildcard) }
+        }
+        if source.hasExclusiveHosts, !wildcards.isEmpty {
+            others.formUnion(hosts.keys.filter { wildcards.contains(Self.wildcard(above: $0)) })
+        }
+        for host in others { settle(host, concerned: &concerned) }
+        changed = []
+        return concerned
+    }
+
+    private mutating func settle(_ name: String, concerned: inout Set<String>) {
+        guard var host = hosts.removeValue(forKey: name) else { return }
+        let before = host.summary
+        let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.first
+        host.summarize(isExclusive: source.hasExclusiveHosts, wildcard: wildcard)
+        if !host.uses.isEmpty { hosts[name] = host }
+        let after = host.summary
+        guard before != after else { return }
+        let hasOtherOwner = before.owner != after.owner
+        if hasOtherOwner { for keys in (askers[name] ?? [:]).values { concerned.formUnion(keys) } }
+        for use in host.uses {
+            if hasOtherOwner, source.hasExclusiveHosts {
+                concerned.formUnion([use.served.key] + neighbours(of: use.served))
+            } else if before.facts(for: use.served, hasTLS: use.hasTLS)
+                != after.facts(for: use.served, hasTLS: use.hasTLS)
+            {
+                concerned.insert(use.served.key)
+            }
+        }
+    }
+
+    private static func uses(of served: ServedIngress) -> [(host: String, use: IngressHost.Use)] {
+        guard !served.isCanary else { return [] }
+        return served.hosts.map { ($0, IngressHost.Use($0, by: served, isAlias: false)) }
+            + Set(served.furtherHosts).map { ($0, IngressHost.Use($0, by: served, isAlias: true)) }
+    }
+
+    /// Its paths; a default backend may serve the root of each of its hosts.
+    private static func places(of served: ServedIngress) -> Set<Place> {
+        let roots = served.hasDefaultBackend && !served.isCanary ? served.hosts.map { Place(host: $0, path: "/") } : []
+        return Set(served.paths.map { Place(host: $0.host, path: $0.text) } + roots)
+    }
+
+    /// The host and the target at which an Ingress asks who gets in; nil for none.
+    private func askedURL(of served: ServedIngress) -> Place? {
+        served.authService(defaults: defaults).map {
+            Place(host: $0.isOwnHost ? served.hosts[0] : $0.host, path: $0.target)
+        }
+    }
+
+    // MARK: As of the last `settle()`
+
+    /// The namespace that keeps a host to itself; nil where this one may use it.
     private func otherOwner(of host: String, than namespace: String) -> String? {
-        guard source.hasExclusiveHosts else { return nil }
-        let owner = (facts[host] ?? (host.isEmpty ? nil : facts[Self.wildcard(above: host)]))?.owner
+        let owner = source.hasExclusiveHosts ? hosts[host]?.summary.owner : nil
         return owner == namespace ? nil : owner
     }
 
     /// All but Services and Secrets.
-    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool, defaults: IngressDefaults) -> IngressSurroundings
-    {
-        var surroundings = IngressSurroundings(served: served, hasWiderRoutes: hasWiderRoutes, defaults: defaults)
+    ///
+    /// `hasWiderRoutes`: Whether routes for all hosts or for a wildcard exist.
+    func surroundings(of served: ServedIngress, hasWiderRoutes: Bool) -> IngressSurroundings {
+        var surroundings = IngressSurroundings(served: served, defaults: defaults)
         guard !served.isCanary else {
-            surroundings.hasMain = served.paths.contains { path in
-                neighbours(users[path.host], of: served).contains { $0.path(like: path) != nil }
-            }
+            surroundings.hasMain = Self.places(of: served).contains { path(at: $0, in: served.namespace) != nil }
             return surroundings
         }
+        func note(_ host: String) {
+            surroundings.hosts[host] = hosts[host]?.summary.facts(for: served, hasTLS: served.tls(for: host) != nil)
+        }
         for host in served.hosts {
-            if let owner = otherOwner(of: host, than: served.namespace) {
-                surroundings.refusedHosts[host] = owner
-            } else {
-                surroundings.hosts[host] = facts[host]
-                surroundings.canaries += neighbours(canaries[host], of: served).filter { canary in
-                    !surroundings.canaries.contains { $0.key == canary.key }
-                }
-            }
+            surroundings.refusedHosts[host] = otherOwner(of: host, than: served.namespace)
+            if surroundings.refusedHosts[host] == nil { note(host) }
         }
-        for alias in served.furtherHosts where facts[alias]?.first == served.key {
-            surroundings.hosts[alias] = facts[alias]
-        }
-        if let url = served.authService(defaults: defaults) {
-            surroundings.authService = service(at: url, for: served)
-        }
+        for alias in served.furtherHosts where hosts[alias]?.summary.first?.served.key == served.key { note(alias) }
+        var seen: Set<String> = []
+        surroundings.canaries = Self.places(of: served).filter { surroundings.refusedHosts[$0.host] == nil }
+            .flatMap { canaries[$0] ?? [] }
+            .filter { $0.namespace == served.namespace && seen.insert($0.key).inserted }
+            .sorted { $0.isOlder(than: $1) }
+        surroundings.authService = askedURL(of: served).flatMap { service(at: $0, for: served) }
+        surroundings.hasWiderRoutes = hasWiderRoutes
         return surroundings
     }
 
-    private func neighbours(_ indices: [Int]?, of served: ServedIngress) -> [ServedIngress] {
-        (indices ?? []).map { ingresses[$0] }.filter { $0.namespace == served.namespace }
+    /// The oldest Ingress of a namespace that has a path, and may use its host.
+    private func path(at place: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
+        guard let all = mains[place], otherOwner(of: place.host, than: namespace) == nil else { return nil }
+        for served in all where served.namespace == namespace {
+            guard let path = served.paths.first(where: { $0.host == place.host && $0.text == place.path }) else {
+                continue
+            }
+            return (served, path)
+        }
+        return nil
     }
 
     /// The Service that an Ingress has for a URL, where `served` may use that and gets there by the same path.
-    private func service(at url: ServiceURL, for served: ServedIngress) -> ServicePort? {
-        let host = url.isOwnHost ? served.hosts[0] : url.host
-        let isAllowed = served.authURL == nil || source.allows(host)
+    private func service(at url: Place, for served: ServedIngress) -> ServicePort? {
+        guard let owner = hosts[url.host]?.summary.owner, url.path.utf8.count <= Self.targetMax else { return nil }
         // Whoever else has a path of that host must not decide who gets in.
-        let namespace = isAllowed ? facts[host]?.owner : served.namespace
-        let candidates = (users[host] ?? []).map { ingresses[$0] }.filter { $0.namespace == namespace }
-        let paths = candidates.flatMap { other in
-            other.paths.filter { $0.host == host && url.target.hasPrefix($0.text) }.map { (other: other, path: $0) }
+        let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
+        for end in url.path.indices.reversed() {
+            let place = Place(host: url.host, path: String(url.path[...end]))
+            guard let (other, path) = self.path(at: place, in: namespace) else { continue }
+            guard other.key != served.key, other.passesRequestsUnchanged, let service = path.backend.service else {
+                break
+            }
+            return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
         }
-        guard let (other, path) = paths.max(by: { $0.path.text.count < $1.path.text.count }),
-            other.key != served.key, other.passesRequestsUnchanged, let service = path.backend.service
-        else { return nil }
-        return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
+        return nil
     }
 }
 
@@ -115,35 +200,5 @@ extension ServedIngress {
         return ["rewrite-target", "backend-protocol", "auth-url", "auth-type"].allSatisfy {
             annotations[IngressAnnotations.prefix + $0] == nil
         }
-    }
-}
-
-/// The URL of a service that is asked about requests, or gets copies of them.
-struct ServiceURL: Equatable {
-    var isSecure: Bool
-    var host: String
-    var port: Int
-    /// Path and query.
-    var target: String
-
-    init?(_ text: String) {
-        guard
-            let parts = text.wholeMatch(
-                of: #/(https?|\$scheme)://([^/:?@]+?)(?::([0-9]{1,5}))?((?:[/?]|\$request_uri).*)?/#
-            )
-        else { return nil }
-        isSecure = parts.1 != "http"
-        host = parts.2.lowercased()
-        port = parts.3.flatMap { Int($0) } ?? (isSecure ? 443 : 80)
-        target = parts.4.map { $0.hasPrefix("?") ? "/\($0)" : String($0) } ?? "/"
-    }
-
-    /// Whether it has the host that the client asked for.
-    var isOwnHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
-
-    /// The Service that its host names, as in `login.shop.svc.cluster.local`; nil for other hosts.
-    var service: (namespace: String, name: String)? {
-        let labels = host.split(separator: ".")
-        return labels.count > 2 && labels[2] == "svc" ? (String(labels[1]), String(labels[0])) : nil
     }
 }

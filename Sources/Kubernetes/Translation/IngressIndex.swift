@@ -1,11 +1,7 @@
-/// Finds the Ingresses whose translation depends on a host, a Service or a Secret.
+/// Finds the Ingresses whose translation depends on a Service or a Secret.
 struct IngressIndex: Sendable {
+    /// By its key.
     enum Subject: Hashable, Sendable {
-        /// A host that an Ingress has a rule or an alias for.
-        case ownHost(String)
-        /// Another host whose Ingresses matter to it: the wildcard above one of its own, or that of its authentication.
-        case otherHost(String)
-        /// By their keys.
         case service(String)
         case secret(String)
     }
@@ -14,9 +10,6 @@ struct IngressIndex: Sendable {
     private var dependents: [Subject: Set<String>] = [:]
     /// How many Ingresses have routes for a wildcard or for all hosts.
     private var widerCount = 0
-    private let defaults: IngressDefaults
-
-    init(defaults: IngressDefaults = IngressDefaults()) { self.defaults = defaults }
 
     /// See ``IngressSurroundings/hasWiderRoutes``.
     var hasWiderRoutes: Bool { widerCount > 0 }
@@ -39,15 +32,8 @@ struct IngressIndex: Sendable {
         Set(subjects).reduce(into: []) { keys, subject in keys.formUnion(dependents[subject] ?? []) }
     }
 
-    /// The hosts, besides its own, whose Ingresses matter to one.
-    func otherHosts(of served: ServedIngress) -> [String] {
-        let asked = served.authService(defaults: defaults).map { [$0.isOwnHost ? served.hosts[0] : $0.host] } ?? []
-        return asked + (served.allHosts + asked).map(HostBook.wildcard(above:))
-    }
-
     private func subjects(of served: ServedIngress) -> [Subject] {
-        served.allHosts.map(Subject.ownHost) + otherHosts(of: served).map(Subject.otherHost)
-            + served.services.map { .service(served.key(of: $0)) } + served.secrets.map { .secret(served.key(of: $0)) }
+        served.services.map { .service(served.key(of: $0)) } + served.secrets.map { .secret(served.key(of: $0)) }
     }
 }
 

@@ -88,7 +88,7 @@ final class IngressSite {
                 annotations.warn("server-alias", "\(host) is left out; write a host or *. and a domain")
                 continue
             }
-            if let closer = facts.closed, closer != served.key {
+            if let closer = facts.closer, closer != served.key {
                 annotations.refuse("spec.rules", "\(host) answers 503, since a rule of \(closer) for it is not applied")
             }
             routes += self.routes(of: host, facts, by: rules)
@@ -121,22 +121,20 @@ final class IngressSite {
         }
         let named = served.hosts.contains(host) ? host : served.hosts[0]
         var paths = served.paths.filter { $0.host == named }
-        if !facts.hasRoot, facts.fallback == served.key, let backend = served.ingress.spec.defaultBackend {
+        if !facts.hasRoot, facts.isFallback, let backend = served.ingress.spec.defaultBackend {
             paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
-        } else if !facts.hasRoot, facts.fallback == nil, facts.first == served.key, !host.isEmpty,
-            surroundings.hasWiderRoutes
-        {
+        } else if !facts.hasRoot, !facts.hasFallback, facts.isFirst, !host.isEmpty, surroundings.hasWiderRoutes {
             routes.append(both(Self.route(whole, ["respond": ["status": 404]])))
         }
         for path in paths {
             let match = self.match(path, in: whole, facts)
             let isForced = annotations.truth("force-ssl-redirect") == true
-            if isForced || facts.secured != nil && annotations.truth("ssl-redirect") != false,
+            if isForced || facts.isSecured && annotations.truth("ssl-redirect") != false,
                 !path.text.hasPrefix(Self.challengePath)
             {
                 routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
             }
-            let isClosed = annotations.isClosed || facts.closed != nil
+            let isClosed = annotations.isClosed || facts.closer != nil
             for route in isClosed ? [Self.route(match, Self.closed)] : self.routes(of: path, match, by: rules) {
                 var (plain, secure) = (route, route)
                 (plain["response_headers"], secure["response_headers"]) = rules.answers
@@ -189,10 +187,9 @@ final class IngressSite {
     /// Where one Ingress of the host asks for it, all paths are expressions that ignore case, whatever their types are.
     private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: HostFacts) -> Settings {
         var match = host
-        let asExpression = !facts.expressionUsers.isEmpty
+        let asExpression = facts.hasExpressions
         // Other paths were not written as expressions, and another namespace must not make them wrong ones.
-        let isWritten =
-            served.usesExpressions || path.kind == .beginning && facts.expressionUsers.contains(served.namespace)
+        let isWritten = served.usesExpressions || path.kind == .beginning && facts.hasOwnExpressions
         let body = isWritten ? path.text : Pattern.escaped(path.text)
         if asExpression || path.kind == .beginning && !path.isRoot {
             let expression = "\(asExpression ? "(?i)" : "")(?:\(body)).*"
@@ -213,11 +210,11 @@ final class IngressSite {
         }
         for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
             guard let tls = served.tls(for: host) else { continue }
-            guard facts.owner == served.namespace else {
-                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(facts.owner) had first")
+            if let owner = facts.ownerOfTLS {
+                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) had first")
                 continue
             }
-            guard facts.secured == served.key, let secrets = surroundings.secrets else { continue }
+            guard facts.hasCertificate, let secrets = surroundings.secrets else { continue }
             if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
                 if let index = part.certificates.firstIndex(where: { $0.name == certificate.name }) {
                     part.certificates[index].hosts.append(host)

@@ -2,13 +2,11 @@ import ApusConfiguration
 
 /// Makes parts of the configuration of all Ingresses that are served.
 ///
-/// It remembers what each was made of, and looks only at those again that share a host with one that has changed.
+/// It translates only those again that a change concerns.
 struct IngressTranslator: Sendable {
     private struct Translated: Sendable {
-        /// Nil until it is translated.
-        var surroundings: IngressSurroundings?
-        var served: ServedIngress
-        var added = Contribution()
+        let served: ServedIngress
+        var added: Translation.Receipt
     }
 
     private let source: KubernetesSource
@@ -20,11 +18,12 @@ struct IngressTranslator: Sendable {
     private var known: [String: Translated] = [:]
     private var index = IngressIndex()
     private var listeners: [IngressSite.Listener] = []
-    private var defaults = IngressDefaults()
-    private var ofOperator = Contribution()
+    private var book: HostBook
+    private var ofOperator = Translation.Receipt()
 
     init(_ source: KubernetesSource, knowsAll: Bool = true, checkRegex: @escaping @Sendable (String) -> String?) {
         (self.source, self.knowsAll, self.checkRegex) = (source, knowsAll, checkRegex)
+        book = HostBook(source: source, defaults: IngressDefaults())
     }
 
     /// Brings what the Ingresses add up to date.
@@ -36,37 +35,29 @@ struct IngressTranslator: Sendable {
         for listeners: [IngressSite.Listener],
         into translation: inout Translation
     ) {
-        let (hadWiderRoutes, hasOtherListeners) = (index.hasWiderRoutes, listeners != self.listeners)
+        let hadWiderRoutes = index.hasWiderRoutes
         self.listeners = listeners
         if changes.concernAll {
-            defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
-            index = IngressIndex(defaults: defaults)
-            for translated in known.values { index.add(translated.served) }
+            let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
+            book = HostBook(source: source, defaults: defaults)
+            for translated in known.values { book.add(translated.served) }
         }
         if changes.concernAll || source.defaultCertificate.map(changes.secrets.contains) == true {
             let added = operatorsParts(objects)
-            translation.replace(ofOperator, by: added, named: "operator", rank: .operators)
-            ofOperator = added
+            translation.replace(&ofOperator, by: added, named: "operator", rank: .operators)
         }
-        var hosts: Set<String> = []
-        for key in keys(concernedBy: changes, in: objects) {
-            hosts.formUnion(update(key, from: objects, in: &translation))
-        }
-        let stale =
-            index.hasWiderRoutes != hadWiderRoutes
-            ? Set(known.keys) : index.keys(of: hosts.flatMap { [.ownHost($0), .otherHost($0)] })
-        let ingresses = stale.compactMap { known[$0]?.served }
-        let needed = ingresses.flatMap { $0.allHosts + index.otherHosts(of: $0) }.map(IngressIndex.Subject.ownHost)
-        let book = HostBook(index.keys(of: needed).compactMap { known[$0]?.served }, source: source)
-        for served in ingresses {
-            var surroundings = book.surroundings(of: served, hasWiderRoutes: index.hasWiderRoutes, defaults: defaults)
+        var stale = keys(concernedBy: changes, in: objects)
+        let versions = stale.flatMap { update($0, from: objects, in: &translation) }
+        if !changes.concernAll { for served in versions { stale.formUnion(book.neighbours(of: served)) } }
+        stale.formUnion(book.settle())
+        if index.hasWiderRoutes != hadWiderRoutes { stale = Set(known.keys) }
+        for key in stale {
+            guard var translated = known[key] else { continue }
+            var surroundings = book.surroundings(of: translated.served, hasWiderRoutes: index.hasWiderRoutes)
             if knowsAll { surroundings.lookUp(in: objects) }
-            guard let former = known[served.key], hasOtherListeners || former.surroundings != surroundings else {
-                continue
-            }
             let added = site(of: surroundings)
-            translation.replace(former.added, by: added, named: served.key, rank: .ingress(added.parts[0].age))
-            known[served.key] = Translated(surroundings: surroundings, served: served, added: added)
+            translation.replace(&translated.added, by: added, named: key, rank: .ingress(added.parts[0].age))
+            known[key] = translated
         }
     }
 
@@ -79,23 +70,27 @@ struct IngressTranslator: Sendable {
         return keys.union(objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.home) }.keys)
     }
 
-    /// Notes what an Ingress is now, if it is served; returns the hosts that it has and had.
+    /// Notes what an Ingress is now, if it is served; returns what it was and what it is.
     private mutating func update(_ key: String, from objects: KnownObjects, in translation: inout Translation)
-        -> [String]
+        -> [ServedIngress]
     {
         let former = known[key]
         let ingress = objects.ingresses[key].flatMap { source.serves($0, in: objects) ? $0 : nil }
-        if let former, let ingress, former.served.ingress.isSame(as: ingress) { return former.served.allHosts }
-        if let former { index.remove(former.served) }
+        if let former, let ingress, former.served.ingress.isSame(as: ingress) { return [former.served] }
+        if let former {
+            index.remove(former.served)
+            book.remove(former.served)
+        }
         let served = ingress.map(ServedIngress.init)
-        known[key] = served.map { Translated(served: $0, added: former?.added ?? Contribution()) }
+        known[key] = served.map { Translated(served: $0, added: former?.added ?? Translation.Receipt()) }
         translation.served[key] = served?.key
         if let served {
             index.add(served)
-        } else if let former {
-            translation.replace(former.added, by: Contribution(), named: key, rank: .operators)
+            book.add(served)
+        } else if var added = former?.added {
+            translation.replace(&added, by: Contribution(), named: key, rank: .operators)
         }
-        return (former?.served.allHosts ?? []) + (served?.allHosts ?? [])
+        return [former?.served, served].compactMap(\.self)
     }
 
     /// Translates one Ingress; canaries that would close its routes are left out, and told so.

@@ -4,7 +4,7 @@ import ApusConfiguration
 struct ObjectTranslator: Sendable {
     private var ingresses: IngressTranslator
     private var gateways: GatewayTranslator?
-    private var ofGateways = Contribution()
+    private var ofGateways = Translation.Receipt()
     private var translation = Translation()
     /// Nil before the first translation.
     private var listeners: [IngressSite.Listener]?
@@ -28,8 +28,8 @@ struct ObjectTranslator: Sendable {
         if listeners != self.listeners { (changes.concernAll, self.listeners) = (true, listeners) }
         ingresses.translate(objects, after: changes, for: listeners, into: &translation)
         if changes.concernAll || changes.concernGateways, let outcome = gateways?.translate(objects, for: listeners) {
-            translation.replace(ofGateways, by: outcome.added, named: "gateways", rank: .gateways)
-            (ofGateways, translation.writes) = (outcome.added, outcome.writes)
+            translation.replace(&ofGateways, by: outcome.added, named: "gateways", rank: .gateways)
+            translation.writes = outcome.writes
         }
         translation.finish()
         return translation

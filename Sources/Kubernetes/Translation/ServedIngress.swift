@@ -28,6 +28,7 @@ final class ServedIngress: Equatable, Sendable {
     let ingress: Ingress
     /// `NAMESPACE/NAME`.
     let key: String
+    let namespace: String
     let created: Int
     let paths: [Path]
     /// Those of its rules, each once; an empty one stands for all.
@@ -41,12 +42,12 @@ final class ServedIngress: Equatable, Sendable {
     let usesExpressions: Bool
     /// Whether it restricts access to its whole hosts, in a way that cannot be applied.
     let closesHosts: Bool
+    let hasDefaultBackend: Bool
     /// The names of the Secrets that it refers to.
     let secrets: [String]
     /// Its own `auth-url`.
     let authURL: String?
 
-    var namespace: String { ingress.metadata.namespace ?? "default" }
     var origin: String { "ingress \(key)" }
     /// Its aliases and its twin.
     var furtherHosts: [String] { aliases + [twin].compactMap(\.self) }
@@ -61,7 +62,9 @@ final class ServedIngress: Equatable, Sendable {
         var ingress = written
         ingress.status = nil
         self.ingress = ingress
-        key = "\(ingress.metadata.namespace ?? "default")/\(ingress.metadata.name)"
+        namespace = ingress.metadata.home
+        key = "\(namespace)/\(ingress.metadata.name)"
+        hasDefaultBackend = ingress.spec.defaultBackend != nil
         created = ingress.metadata.created
         let annotations = IngressAnnotations(ingress.metadata.annotations ?? [:], of: "", defaults: [:])
         let rules = ingress.spec.rules ?? []
@@ -92,6 +95,9 @@ final class ServedIngress: Equatable, Sendable {
 
     static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
+    /// Those of one second are in the order of their keys.
+    func isOlder(than other: ServedIngress) -> Bool { (created, key) < (other.created, other.key) }
+
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
     }
@@ -113,32 +119,14 @@ final class ServedIngress: Equatable, Sendable {
     }
 }
 
-/// What all Ingresses that name a host say of it together.
-struct HostFacts: Equatable, Sendable {
-    /// The key of the oldest of them.
-    var first: String
-    /// The namespace of that one, which alone may say what holds for the whole host.
-    var owner: String
-    /// The key of the oldest Ingress there that has `tls` for it.
-    var secured: String?
-    /// The key of an Ingress there whose restriction of the whole host cannot be applied.
-    var closed: String?
-    /// The key of the oldest Ingress there with a `defaultBackend`.
-    var fallback: String?
-    /// The namespaces of the Ingresses that make its paths expressions.
-    var expressionUsers: Set<String> = []
-    /// Whether a path takes all its requests.
-    var hasRoot = false
-}
-
-/// All that the translation of one Ingress depends on: while it stays equal, so does the result.
-struct IngressSurroundings: Equatable, Sendable {
+/// All that the translation of one Ingress depends on.
+struct IngressSurroundings {
     var served: ServedIngress
     /// By each host and alias that it may use.
     var hosts: [String: HostFacts] = [:]
     /// By each host that it may not use, the namespace that has it.
     var refusedHosts: [String: String] = [:]
-    /// Those of its namespace that have one of its hosts, the oldest first.
+    /// Those of its namespace that have one of its paths, the oldest first.
     var canaries: [ServedIngress] = []
     /// Of a canary: whether another Ingress of its namespace has one of its paths.
     var hasMain = false

@@ -16,6 +16,15 @@ struct Translation: Sendable {
         var count = 0
     }
 
+    /// What has to be kept of a contribution, to take it back.
+    struct Receipt: Sendable {
+        fileprivate var origins: [String] = []
+        fileprivate var ports: [ServicePort] = []
+
+        /// That of none.
+        init() {}
+    }
+
     /// Where the faults of a contribution stand among all.
     enum Rank: Comparable, Sendable {
         case operators
@@ -41,9 +50,11 @@ struct Translation: Sendable {
     private var listedFaults: [PartFault]?
 
     /// Puts a contribution in the place of the one that had this name; an empty one stands for none.
-    mutating func replace(_ old: Contribution, by new: Contribution, named name: String, rank: Rank) {
+    ///
+    /// `old`: The receipt of that one, which becomes that of the new one.
+    mutating func replace(_ old: inout Receipt, by new: Contribution, named name: String, rank: Rank) {
         let kept = Set(new.parts.map(\.origin))
-        for part in old.parts where !kept.contains(part.origin) { parts[part.origin] = nil }
+        for origin in old.origins where !kept.contains(origin) { parts[origin] = nil }
         for part in new.parts { parts[part.origin] = part }
         var differences: [ServicePort: Int] = [:]
         for port in old.ports { differences[port, default: 0] -= 1 }
@@ -55,6 +66,7 @@ struct Translation: Sendable {
         }
         let ranked = new.faults.isEmpty ? nil : RankedFaults(rank: rank, faults: new.faults)
         if ranked != faults[name] { (faults[name], listedFaults) = (ranked, nil) }
+        (old.origins, old.ports) = (new.parts.map(\.origin), new.ports)
     }
 
     /// Lists the faults, after the last of some changes.

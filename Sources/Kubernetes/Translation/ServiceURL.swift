@@ -1,0 +1,29 @@
+/// The URL of a service that is asked about requests, or gets copies of them.
+struct ServiceURL: Equatable {
+    var isSecure: Bool
+    var host: String
+    var port: Int
+    /// Path and query.
+    var target: String
+
+    init?(_ text: String) {
+        guard
+            let parts = text.wholeMatch(
+                of: #/(https?|\$scheme)://([^/:?@]+?)(?::([0-9]{1,5}))?((?:[/?]|\$request_uri).*)?/#
+            )
+        else { return nil }
+        isSecure = parts.1 != "http"
+        host = parts.2.lowercased()
+        port = parts.3.flatMap { Int($0) } ?? (isSecure ? 443 : 80)
+        target = parts.4.map { $0.hasPrefix("?") ? "/\($0)" : String($0) } ?? "/"
+    }
+
+    /// Whether it has the host that the client asked for.
+    var isOwnHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
+
+    /// The Service that its host names, as in `login.shop.svc.cluster.local`; nil for other hosts.
+    var service: (namespace: String, name: String)? {
+        let labels = host.split(separator: ".")
+        return labels.count > 2 && labels[2] == "svc" ? (String(labels[1]), String(labels[0])) : nil
+    }
+}
