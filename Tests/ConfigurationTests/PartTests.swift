@@ -196,7 +196,7 @@ import Testing
         )
         let reason = "belongs to the node's own configuration, which was there first; change one of them"
         #expect(
-            faults == ["container a: error: a.test \(reason)", "container a: error: a.test with the path /x \(reason)"]
+            faults == ["container a: error: a.test with the path /x \(reason)", "container a: error: a.test \(reason)"]
         )
         #expect(routes(of: whole) == ["a.test own", "b.test own", "b.test app@a"])
     }
@@ -355,8 +355,9 @@ import Testing
 extension Listener {
     /// Its routes in their order; added ones for exact hosts, of which no two hosts match one request, by the alphabet.
     var allRoutes: [Route] {
-        guard let last = added.last else { return routes }
-        let exact = added.dropLast().flatMap(\.routes).sorted { "\($0.match.hosts)" < "\($1.match.hosts)" }
-        return leadingRoutes + exact + last.routes
+        guard !added.isEmpty else { return routes }
+        let wider = added.filter { $0.bucket == RouteGroup.widerBucket }
+        let exact = added.dropLast(wider.count).flatMap(\.routes).sorted { "\($0.match.hosts)" < "\($1.match.hosts)" }
+        return leadingRoutes + exact + wider.flatMap(\.routes)
     }
 }

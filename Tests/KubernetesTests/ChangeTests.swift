@@ -11,6 +11,7 @@ import Testing
         [:], [:], ["canary": "true", "canary-weight": "10"], ["use-regex": "true"], ["server-alias": "b.test"],
         ["from-to-www-redirect": "true"], ["auth-url": "http://b.test/b"], ["auth-tls-secret": "none"],
         ["auth-type": "basic", "auth-secret": "users"], ["rate-limit": "1"], ["permanent-redirect": "https://d.test"],
+        ["canary": "true", "canary-weight": "20"], ["auth-url": "http://$host/b/check"], ["server-alias": "*.a.test"],
     ]
 
     private static func change(_ world: inout World, _ random: inout UInt64) throws {
@@ -28,9 +29,10 @@ import Testing
             let data = ["tls.crt": any(["one", "two"]), "tls.key": "key", "auth": "ann:$apr1$salt$hash"]
             try world.secret("\(namespace)/\(any(["users", "tls"]))", data)
         default:
-            let tls = any(["", #", "tls": [{"secretName": "tls"}]"#])
+            let fallback = #", "defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}"#
+            let more = any(["", #", "tls": [{"secretName": "tls"}]"#]) + any(["", "", fallback])
             let (annotations, host, path) = (any(annotations), any(hosts), any(["/", "/b"]))
-            try world.ingress(key, annotations, host: host, path: path, spec: #""ingressClassName": "nginx"\#(tls)"#)
+            try world.ingress(key, annotations, host: host, path: path, spec: #""ingressClassName": "nginx"\#(more)"#)
         }
     }
 
@@ -63,7 +65,7 @@ import Testing
             )
         }
         var (world, random) = (try fresh(), UInt64(0))
-        for step in 0..<150 {
+        for step in 0..<300 {
             for _ in 0...step % 3 { try Self.change(&world, &random) }
             var other = try fresh()
             other.objects = world.objects
@@ -72,24 +74,76 @@ import Testing
         }
     }
 
-    @Test("a change makes nothing again that belongs to other hosts")
-    func little() throws {
+    @Test("a change makes nothing again that belongs to other hosts or paths", arguments: [false, true])
+    func little(hasOneHost: Bool) throws {
         var world = try World()
-        for number in 0..<300 { try world.ingress("shop/a\(number)", host: "a\(number).test") }
+        func put(_ name: String, _ annotations: [String: String] = [:]) throws {
+            let (host, path) = hasOneHost ? ("a.test", "/\(name)") : ("\(name).test", "/")
+            try world.ingress("shop/\(name)", annotations, host: host, path: path)
+        }
+        for number in 0..<600 { try put("a\(number)") }
         var before = world.join().whole
         /// How many groups of routes were made again, and how many pools differ.
         func renewed() -> [Int] {
             let after = world.join().whole
             defer { before = after }
-            let groups = zip(before.listeners[1].added, after.listeners[1].added).count { $0 !== $1 }
-            return [groups, after.pools.indices(differingFrom: before.pools).count]
+            let known = Set(before.listeners[1].added.map(ObjectIdentifier.init))
+            let groups = after.listeners[1].added.filter { !known.contains(ObjectIdentifier($0)) }
+            #expect(groups.allSatisfy { $0.routes.count <= 256 })
+            return [groups.count, after.pools.indices(differingFrom: before.pools).count]
         }
-        try world.ingress("shop/a7", ["proxy-body-size": "2m"], host: "a7.test")
+        try put("a7", ["proxy-body-size": "2m"])
         #expect(renewed() == [1, 0])
-        try world.ingress("shop/new", host: "new.test")
+        try put("b1")
         #expect(renewed() == [1, 1])
         // The last pool fills the gap.
-        world.objects.set(Ingress?.none, at: "shop/a8")
+        world.objects.set(Ingress?.none, at: "shop/a300")
         #expect(renewed() == [2, 1])
+    }
+
+    @Test("a change concerns the others of its host only where it changes what they know of it")
+    func concerned() throws {
+        var world = try World()
+        for number in 0..<20 { try world.ingress("shop/a\(number)", path: "/a\(number)") }
+        var book = HostBook(source: try world.source, defaults: IngressDefaults())
+        let all = world.objects.ingresses.mapValues(ServedIngress.init)
+        for served in all.values { book.add(served) }
+        _ = book.settle()
+        func add(_ key: String, _ annotations: [String: String] = [:], path: String) throws -> Set<String> {
+            try world.ingress(key, annotations, path: path)
+            let served = ServedIngress(try #require(world.objects.ingresses[key]))
+            book.add(served)
+            return book.settle().union(book.neighbours(of: served)).subtracting([key])
+        }
+        #expect(try add("shop/new", path: "/new") == [])
+        #expect(try add("shop/canary", ["canary": "true"], path: "/a3") == ["shop/a3"])
+        #expect(try add("shop/asking", ["auth-url": "http://$host/login/check"], path: "/own") == [])
+        #expect(try add("shop/login", path: "/login") == ["shop/asking"])
+        book.remove(try #require(all["shop/a0"]))
+        #expect(book.settle() == ["shop/a1"])
+        #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 22)
+    }
+
+    @Test("hundreds of routes of one host have the order and the owners of a few, however they came")
+    func oneHost() throws {
+        var (world, random) = (try World(), FastGenerator(seed: 44))
+        var paths: [String: String] = [:]
+        for round in 0..<8 {
+            // The host grows and shrinks, so that groups are split and merged.
+            for _ in 0..<(round == 0 ? 900 : 300) {
+                let name = "a\(random.below(900))"
+                paths[name] = random.below(10) < (round < 2 || round > 5 ? 9 : 1) ? "/\(random.below(1_500))" : nil
+                world.objects.set(Ingress?.none, at: "shop/\(name)")
+                if let path = paths[name] { try world.ingress("shop/\(name)", path: path) }
+            }
+            let byAge = world.objects.ingresses.values.sorted { $0.metadata.age < $1.metadata.age }.map(\.metadata.name)
+            var taken: Set<String?> = []
+            let owners = byAge.filter { taken.insert(paths[$0]).inserted }
+            let expected = (2...5).reversed().flatMap { length in owners.filter { paths[$0]?.count == length } }
+            let outcome = world.join()
+            #expect(outcome.routes.map(\.countedAs) == expected.map { "ingress shop/\($0)" }, "round \(round)")
+            #expect(zip(outcome.targets, expected).allSatisfy { $0.hasSuffix("\($1).shop") })
+            #expect(outcome.faults.count == byAge.count - owners.count)
+        }
     }
 }

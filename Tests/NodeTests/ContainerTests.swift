@@ -94,6 +94,41 @@ import Testing
         }
     }
 
+    @Test("hundreds of paths of one host are found, in their order and with their counts, while others come and go")
+    func manyPaths() async throws {
+        let backends = try ["a", "b", "c", "d"].map { try Backend.answering(Answer.ok($0)) }
+        let parts = zip(backends, ["/a", "/a/b", "/a/b/c", "/a/b/c/d"]).map { backend, path in
+            let routes = (100..<250).map { "{match: {host: a.test, path_prefix: /\($0)\(path)}, pool: app}" }
+            return """
+                pools: {app: {backends: ["\(backend.address)"]}}
+                listeners: {web: {routes: [\(routes.joined(separator: ", "))]}}
+                """
+        }
+        let containers = try ContainerList(["a": parts[0], "b": parts[1], "c": parts[2]])
+        try await serve(yaml: Self.yaml, stopping: backends, containers: containers.watch) { node in
+            let client = try node.client()
+            func text(_ path: String) throws -> String {
+                try client.exchange("GET \(path) HTTP/1.1\r\nHost: a.test\r\n\r\n").text
+            }
+            func expectAll(_ wanted: [String]) async throws {
+                let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+                while try text("/100/a/b/c/d") != wanted[3] {
+                    if ContinuousClock.now > deadline { throw WireError.hang("waiting for \(wanted)") }
+                    try await Task.sleep(for: .milliseconds(2))
+                }
+                for number in 101..<250 {
+                    #expect(try ["/a", "/a/b", "/a/b/c", "/a/b/c/d"].map { try text("/\(number)\($0)") } == wanted)
+                }
+            }
+            try await expectAll(["a", "b", "c", "c"])
+            try containers.set(["a": parts[0], "c": parts[2], "d": parts[3]])
+            try await expectAll(["a", "a", "c", "d"])
+            let lines = try await node.admin("/metrics").text.split(separator: "\n")
+            #expect(lines.contains { $0.hasSuffix(#"route="150",match="a.test/249/a/b/c/d/*"} 1"#) })
+            #expect(lines.contains { $0.hasSuffix(#"route="300",match="a.test/249/a/b/c/*"} 1"#) })
+        }
+    }
+
     /// Requests of the first route since the last time that routes were replaced.
     private func routed(by node: RunningNode) async throws -> Int {
         let lines = try await node.admin("/metrics").text.split(separator: "\n")

@@ -140,9 +140,9 @@ struct JoinedParts {
             configuration.listeners[index].added = routes[index]?.groups ?? []
             if differ?.refusals == true { hasOtherFaults = true }
             guard differ?.orderedHosts == true else { continue }
-            let hosts = configuration.listeners[index].added.flatMap(\.orderedHosts).sorted { $0.age < $1.age }
+            let hosts = configuration.listeners[index].added.flatMap(\.orderedHosts).sorted()
             let origin = "listener \(configuration.listeners[index].name)"
-            let fault = configuration.listeners[index].certifyRoutes(and: hosts.map(\.host)).map {
+            let fault = configuration.listeners[index].certifyRoutes(and: hosts.map { .exact($0.host) }).map {
                 PartFault(origin: origin, path: "tls", message: $0, isWarning: true)
             }
             if fault != tlsFaults[index] { (tlsFaults[index], hasOtherFaults) = (fault, true) }

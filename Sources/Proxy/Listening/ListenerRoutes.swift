@@ -60,8 +60,7 @@ final class ListenerRoutes: Sendable {
     let signIns: SignInGates?
     /// Has the error pages of the listener and of its routes.
     let shelf: PageShelf
-    /// By group, how many routes all groups before it have.
-    let starts: [Int]
+    let layout: GroupLayout
     private let groups: [Group]
     /// The settings that the groups were compiled for: the listener without its added routes and its TLS.
     private let model: Listener
@@ -78,8 +77,9 @@ final class ListenerRoutes: Sendable {
         (self.model, self.shelf) = (model, former?.shelf ?? PageShelf())
         var signIns = former?.signIns ?? SignInGates(limits.signIns)
         var prepared = PreparedRoutes(answers: listener.answers, shelf: self.shelf)
-        var (groups, needs, starts, count) = ([Group](), Needs(), [Int](), 0)
-        for (index, routes) in listener.routeGroups.enumerated() {
+        let layout = GroupLayout(listener, former: former?.layout)
+        var (groups, needs) = ([Group](), Needs())
+        for (index, routes) in layout.routes.enumerated() {
             if let known = former?.groups.dropFirst(index).first, known.compiled.routes == routes {
                 groups.append(known)
             } else {
@@ -87,12 +87,10 @@ final class ListenerRoutes: Sendable {
                 groups.append(try Group(compiled, of: listener, findings: limits.findings, signIns: &signIns))
             }
             needs.add(groups[index].needs)
-            starts.append(count)
-            count += routes.count
         }
         signIns?.answer(at: groups.flatMap(\.signInSites))
-        (self.groups, self.needs, self.starts, self.signIns) = (groups, needs, starts, signIns)
-        self.router = Router(groups: groups.map(\.compiled), countsPaths: listener.countsPaths)
+        (self.groups, self.needs, self.layout, self.signIns) = (groups, needs, layout, signIns)
+        self.router = Router(groups: groups.map(\.compiled), buckets: layout.buckets, countsPaths: listener.countsPaths)
     }
 
     /// The access rules by group and route; a list is empty where none of its routes has any.
@@ -102,8 +100,7 @@ final class ListenerRoutes: Sendable {
     func label(at place: RoutePlace) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
         guard place.index < routes.count else { return nil }
-        return (
-            routes[place.index].isTraced, routes[place.index].match.path, self.starts[place.group] + place.index + 1
-        )
+        let number = self.layout.starts[place.group] + place.index + 1
+        return (routes[place.index].isTraced, routes[place.index].match.path, number)
     }
 }

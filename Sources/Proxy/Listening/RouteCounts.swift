@@ -13,9 +13,11 @@ struct RouteCounts {
 
     /// Forgets the counts of groups that have been compiled again, or whose routes have other numbers, by which reports know them.
     mutating func replace(_ old: ListenerRoutes, by new: ListenerRoutes) {
-        self.counts.removeLast(max(0, self.counts.count - new.starts.count))
+        self.counts.removeLast(max(0, self.counts.count - new.layout.starts.count))
         for group in self.counts.indices
-        where old.router.groups[group] !== new.router.groups[group] || old.starts[group] != new.starts[group] {
+        where old.router.groups[group] !== new.router.groups[group]
+            || old.layout.starts[group] != new.layout.starts[group]
+        {
             self.counts[group] = []
         }
     }
@@ -23,9 +25,9 @@ struct RouteCounts {
     /// By the index among all routes.
     func all(of routes: ListenerRoutes) -> [UInt64] {
         var all: [UInt64] = []
-        for (start, counts) in zip(routes.starts, self.counts) where !counts.isEmpty {
-            all += repeatElement(0, count: start - all.count)
-            all += counts
+        for (start, counts) in zip(routes.layout.starts, self.counts) where !counts.isEmpty {
+            all += repeatElement(0, count: max(0, start + counts.count - all.count))
+            all.replaceSubrange(start..<start + counts.count, with: counts)
         }
         return all
     }

@@ -1,7 +1,7 @@
 package import ApusConfiguration
 import HTTPWire
 
-/// One of a listener's groups of routes (see `Listener.routeGroups`), compiled into tables.
+/// One of a listener's groups of routes (see `RouteGroup`), compiled into tables.
 package final class CompiledGroup: Sendable {
     /// As configured.
     package let routes: [Route]

@@ -5,8 +5,10 @@ import HTTPWire
 package final class Router: Sendable {
     /// Set when one route without conditions is all there is.
     private let onlyTarget: RouteTarget?
-    /// As `Listener.routeGroups` has them.
+    /// The first one has the file's routes.
     package let groups: [CompiledGroup]
+    /// By bucket (see `RouteGroup`), the indices of its groups in their order; empty without added routes.
+    private let buckets: [[Int]]
     /// Whether any route changes the fields that clients see.
     package let changesAnswers: Bool
     /// Whether anybody decides by the path: then segments `.` and `..` are resolved first.
@@ -17,8 +19,8 @@ package final class Router: Sendable {
     package let bodyLimit: Int
 
     /// `countsPaths`: Whether a limit of the listener counts requests by their paths.
-    package init(groups: [CompiledGroup], countsPaths: Bool) {
-        (self.groups, self.countsPaths) = (groups, countsPaths)
+    package init(groups: [CompiledGroup], buckets: [[Int]] = [], countsPaths: Bool) {
+        (self.groups, self.buckets, self.countsPaths) = (groups, buckets, countsPaths)
         self.changesAnswers = groups.contains { $0.changesAnswers }
         self.bodyLimit = groups.map(\.bodyLimit).max() ?? 0
         self.looksAtPath = countsPaths || groups.contains { $0.looksAtPath }
@@ -63,12 +65,15 @@ package final class Router: Sendable {
         let path = skipsHost ? RequestPath.behindHost(request.path) : request.path
         return self.withComparedPath(path) { path in
             var found = self.groups[0].find(request, path: path, body: body, budget: budget)
-            if self.groups.count > 1, found.target == .none {
-                let own = 1 + RouteGroup.index(ofHost: request.parser.request.host.slice(of: request.bytes))
-                found = self.groups[own].find(request, path: path, body: body, budget: budget)
-                if found.target == .none {
-                    found = self.groups[self.groups.count - 1].find(request, path: path, body: body, budget: budget)
+            func search(_ bucket: Int) {
+                for group in self.buckets[bucket] {
+                    guard found.target == .none else { return }
+                    found = self.groups[group].find(request, path: path, body: body, budget: budget)
                 }
+            }
+            if !self.buckets.isEmpty, found.target == .none {
+                search(RouteGroup.bucket(ofHost: request.parser.request.host.slice(of: request.bytes)))
+                search(RouteGroup.widerBucket)
             }
             return budget.leavesHeadUnclear ? FoundRoute(target: .unclear) : found
         }

@@ -1,0 +1,90 @@
+/// A host and a path of a route, which one object has alone.
+struct RouteClaim: Hashable {
+    /// nil for every host.
+    var host: Route.Host?
+    /// An expression for hosts, which stands among the conditions on header fields; nil without one.
+    var expression: String?
+    /// nil for all paths.
+    var path: Route.Path?
+
+    /// One for each host of a route; `writtenPaths`: See ``ConfigurationPart/writtenPaths``.
+    static func all(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
+        var path = match.path
+        if case .regex(let expression) = path, let written = writtenPaths[expression] { path = .prefix(written) }
+        return (match.hosts.isEmpty ? [nil] : match.hosts.map(Optional.some)).map { host in
+            Self(host: host, expression: match.hostExpression, path: path == .prefix("/") ? nil : path)
+        }
+    }
+
+    /// How people write it.
+    var text: String {
+        let host =
+            switch self.host {
+            case .exact(let name): name
+            case .wildcard(let suffix): "*.\(suffix)"
+            case nil: expression.map { "every host like \(Shown.line($0))" } ?? "every host"
+            }
+        return switch path {
+        case .exact(let path), .prefix(let path), .regex(let path): "\(host) with the path \(Shown.line(path))"
+        case nil: host
+        }
+    }
+}
+
+/// How exactly a route says which requests it is for; the lowest comes first.
+struct RouteRank: Comparable {
+    /// 0 for an exact host, then patterns by their length, then expressions, then none.
+    private var host: Int32
+    /// The longer, the lower.
+    private var path: Int32
+    /// The more there are on method, header fields and parameters, the lower; 0 on the file's listeners.
+    private var conditions: Int32 = 0
+
+    /// On a listener of the file.
+    init(_ claim: RouteClaim) {
+        host =
+            switch claim.host {
+            case .exact: 0
+            // A domain has at most 253 bytes.
+            case .wildcard(let suffix): Int32(clamping: 1_000 - suffix.utf8.count)
+            case nil: claim.expression == nil ? 1_001 : 1_000
+            }
+        path =
+            switch claim.path {
+            // Of one length the exact one comes first.
+            case .exact(let text): Int32(clamping: -2 * text.utf8.count - 1)
+            case nil: 0
+            case .prefix(let text), .regex(let text): Int32(clamping: -2 * text.utf8.count)
+            }
+    }
+
+    /// On an ``OpenedListener``: whole paths come before expressions before prefixes; then a method counts, then header fields, then
+    /// parameters.
+    ///
+    /// The routes of the object that opens the listener come last for their hosts.
+    init(_ claim: RouteClaim, opened match: Route.Match, of part: ConfigurationPart) {
+        self.init(RouteClaim(host: claim.host, path: claim.path))
+        switch claim.path {
+        case .exact: path = .min
+        case .regex: path = .min + 1
+        case .prefix, nil: if !part.openedListeners.isEmpty { path = .max }
+        }
+        // A route has at most 64 conditions of each kind.
+        let weight = (match.methods.isEmpty ? 0 : 1 << 16) + match.headers.count << 8 + match.query.count
+        conditions = Int32(clamping: -weight)
+    }
+
+    static func < (one: Self, other: Self) -> Bool {
+        (one.host, one.path, one.conditions) < (other.host, other.path, other.conditions)
+    }
+}
+
+extension Route.Match {
+    /// The expression that the host has to match; nil without one.
+    fileprivate var hostExpression: String? {
+        for field in headers where field.name == "host" {
+            if case .regex(let expression) = field.value { return expression }
+        }
+        return nil
+    }
+}
