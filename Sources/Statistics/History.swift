@@ -27,7 +27,7 @@ package struct History: Sendable {
     private struct Stay: Sendable {
         /// What steps call it; later stays have higher numbers.
         let number: Int
-        /// Of its subject: all names would take many times as much memory when backends change in each step.
+        /// Of its subject.
         let hash: Int
         let first: UInt64
         /// The first step without it; `UInt64.max` while it lasts.
@@ -63,7 +63,7 @@ package struct History: Sendable {
     ///   - tallies: The traffic per minute.
     ///   - subjects: The subjects of the tallies, in the same order.
     ///   - number: The step's number; a step that exists already is not changed.
-    package mutating func add(_ tallies: [Tally], of subjects: SubjectList, step number: UInt64) {
+    package mutating func add(_ tallies: some Sequence<Tally>, of subjects: SubjectList, step number: UInt64) {
         // Steps of the future would stay for ever after the wall clock was set back.
         if let last, last > number { removeSteps(after: number) }
         guard last != number else { return }
@@ -80,12 +80,11 @@ package struct History: Sendable {
     private mutating func note(_ subjects: SubjectList, at step: UInt64) -> [Int] {
         var lasting = [Int: Int](minimumCapacity: subjects.recorded)
         for index in stays.indices where stays[index].end == .max { lasting[stays[index].hash] = index }
-        let numbers = subjects.all.prefix(subjects.recorded).map { subject in
-            let hash = subject.hashValue
+        let numbers = subjects.hashes.prefix(subjects.recorded).enumerated().map { place, hash in
             if let index = lasting.removeValue(forKey: hash) { return stays[index].number }
             defer { nextStay += 1 }
             stays.append(Stay(number: nextStay, hash: hash, first: step))
-            if subject.kind != .backend { heads[nextStay] = subject }
+            if place < subjects.heads.count { heads[nextStay] = subjects.heads[place] }
             return nextStay
         }
         for index in lasting.values { stays[index].end = step }

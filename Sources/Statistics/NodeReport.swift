@@ -35,6 +35,8 @@ package struct NodeReport: Sendable, Equatable {
     package var lostSpans: [String: Int] = [:]
 
     package init() {}
+
+    package init(pools: [PoolReport]) { self.pools = pools }
 }
 
 /// A certificate that a node shows to clients or backends.

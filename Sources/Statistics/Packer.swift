@@ -12,18 +12,20 @@ package protocol Packable {
 /// Lists are made of records that begin with their length. So a reader skips what a later release has added to a record, and finds
 /// its own defaults where an earlier one wrote less. It never traps, and allocates no more than the bytes can hold.
 @usableFromInline
-package struct Packer {
+package struct Packer: Sendable {
     /// What was written so far, or what is read.
     package private(set) var bytes: [UInt8]
     /// Whether values are read; else they are written.
     package let isReading: Bool
     /// Whether the bytes read made no sense.
     package private(set) var isBroken = false
-    private var position = 0
+    /// Where reading goes on.
+    private(set) var position: Int
     /// Where the record ends that is being read.
     private var end: Int
 
-    private init(_ bytes: [UInt8], isReading: Bool) {
+    init(_ bytes: [UInt8], isReading: Bool, position: Int = 0) {
+        self.position = position
         self.bytes = bytes
         self.isReading = isReading
         end = bytes.count

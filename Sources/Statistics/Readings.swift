@@ -4,23 +4,30 @@ package struct Reading: Sendable {
     package var time: Duration
     package var subjects: SubjectList
     /// Its counts since the start, in the same order.
-    package var counts: [Tally]
+    package var counts: TallyList
 
-    package init(time: Duration, subjects: SubjectList, counts: [Tally]) {
+    package init(time: Duration, subjects: SubjectList, counts: TallyList) {
         self.time = time
         self.subjects = subjects
         self.counts = counts
     }
 
     /// The traffic per minute since an earlier reading; zero for subjects that did not exist then.
-    package func perMinute(since earlier: Reading) -> [Tally] {
+    package func perMinute(since earlier: Reading) -> TallyList {
         let seconds = (time - earlier.time) / .seconds(1)
         guard subjects !== earlier.subjects else {
-            return zip(counts, earlier.counts).map { $0.perMinute(since: $1, seconds: seconds) }
+            return TallyList(zip(counts, earlier.counts).lazy.map { $0.perMinute(since: $1, seconds: seconds) })
         }
-        let counted = zip(earlier.subjects.all, earlier.counts).lazy.filter { $0.1 != Tally() }
-        let former = Dictionary(counted, uniquingKeysWith: { first, _ in first })
-        return zip(subjects.all, counts).map { $1.perMinute(since: former[$0] ?? Tally(), seconds: seconds) }
+        var (positions, former) = ([Int: Int](), earlier.counts.makeIterator())
+        for hash in earlier.subjects.hashes {
+            let position = former.position
+            if former.next() != Tally() { positions[hash] = position }
+        }
+        return TallyList(
+            zip(subjects.hashes, counts).lazy.map { hash, count in
+                count.perMinute(since: positions[hash].map { earlier.counts[at: $0] } ?? Tally(), seconds: seconds)
+            }
+        )
     }
 }
 
@@ -33,7 +40,7 @@ package struct Readings: Sendable {
 
     private var readings: [Reading] = []
     /// The present traffic per minute, in the order of the last reading's subjects.
-    package private(set) var present: [Tally] = []
+    package private(set) var present = TallyList()
 
     package init() {}
 
@@ -43,24 +50,52 @@ package struct Readings: Sendable {
         // Of the readings that are old enough only the latest is needed.
         let start = readings.lastIndex { reading.time - $0.time >= Self.span - Self.tolerance } ?? 0
         readings.removeFirst(min(start, readings.count))
-        present = readings.first.map { reading.perMinute(since: $0) } ?? reading.counts.map { _ in Tally() }
+        present =
+            readings.first.map { reading.perMinute(since: $0) } ?? TallyList(reading.counts.lazy.map { _ in Tally() })
         readings.append(reading)
     }
 
-    /// Adds the counts of a report, and puts the present rates in their stead.
-    package mutating func add(_ report: inout NodeReport, at time: Duration) {
-        var (all, counts) = ([TallySubject](), [Tally]())
-        all.reserveCapacity(present.count)
-        counts.reserveCapacity(present.count)
+    /// Adds the counts of a whole report.
+    package mutating func add(_ counted: CountedTraffic, at time: Duration) {
+        let all = counted.subjects
+        let subjects = last.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
+        add(Reading(time: time, subjects: subjects, counts: TallyList(joining: counted.counts)))
+    }
+
+    /// Puts the present rates in the place of the counts of the report that was added last.
+    package func putRates(into report: inout NodeReport) {
+        var rates = present.makeIterator()
+        report.visitTraffic { _, traffic in traffic = rates.next() ?? Tally() }
+    }
+}
+
+/// The counts of a report, which are gathered piece by piece.
+package struct CountedTraffic: Sendable {
+    /// By the kind of the subject.
+    private var hashes = [[Int]](repeating: [], count: TallySubject.Kind.allCases.count)
+    fileprivate var counts = [TallyList](repeating: TallyList(), count: TallySubject.Kind.allCases.count)
+    private var pools: [TallySubject] = []
+
+    package init() {}
+
+    fileprivate var subjects: SubjectList {
+        let recorded = hashes[...TallySubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
+        return SubjectList(hashes: hashes.flatMap(\.self), heads: [.node] + pools, recorded: recorded)
+    }
+
+    /// Adds the next pools.
+    package mutating func add(_ pools: [PoolReport]) { add(NodeReport(pools: pools), hasNode: false) }
+
+    /// Adds the rest of the report.
+    package mutating func add(_ report: NodeReport) { add(report, hasNode: true) }
+
+    private mutating func add(_ report: consuming NodeReport, hasNode: Bool) {
         report.visitTraffic { subject, traffic in
-            all.append(subject)
-            counts.append(traffic)
+            guard hasNode || subject.kind != .node else { return }
+            if subject.kind == .pool { pools.append(subject) }
+            hashes[subject.kind.rawValue].append(subject.hashValue)
+            counts[subject.kind.rawValue].append(traffic)
         }
-        let former = last?.subjects
-        let subjects = former.flatMap { $0.all == all ? $0 : nil } ?? SubjectList(all)
-        add(Reading(time: time, subjects: subjects, counts: counts))
-        var rates = present[...]
-        report.visitTraffic { _, traffic in traffic = rates.popFirst() ?? Tally() }
     }
 }
 

@@ -154,8 +154,12 @@ extension Tally: Packable {
         guard count > 0 else { return }
         let low = Int(first) - Self.firstPacked
         guard low >= 0, low + Int(count) <= Self.bounds.count + 1 else { return packer.fail() }
-        var all = durations.isEmpty ? Array(repeating: 0, count: Self.bounds.count + 1) : durations
-        for bound in low..<low + Int(count) { packer.number(&all[bound]) }
-        if packer.isReading { durations = Self.durations { all[$0] } }
+        if packer.isReading { durations = Array(repeating: 0, count: Self.bounds.count + 1) }
+        for bound in low..<low + Int(count) {
+            var number = durations[bound]
+            packer.number(&number)
+            if packer.isReading { durations[bound] = number }
+        }
+        if durations.allSatisfy({ $0 == 0 }) { durations = [] }
     }
 }

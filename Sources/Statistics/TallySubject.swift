@@ -1,6 +1,7 @@
 /// The subject of a ``Tally``, such as a pool or a backend.
 package struct TallySubject: Hashable, Sendable {
-    package enum Kind: Sendable {
+    /// In the order of a ``SubjectList``.
+    package enum Kind: Int, CaseIterable, Sendable {
         case node
         case pool
         case backend
@@ -26,13 +27,14 @@ package struct TallySubject: Hashable, Sendable {
 
 /// All that a node counts, in the order in which tallies are listed: the node, pools, backends, and what has no history.
 package final class SubjectList: Sendable {
-    /// The subjects; none occurs twice.
-    package let all: [TallySubject]
+    /// The hashes of the subjects, of which none occurs twice; their names would take many times as much memory.
+    let hashes: [Int]
+    /// The first ones: the node and its pools.
+    let heads: [TallySubject]
     /// How many of them have a history; those come first.
-    package let recorded: Int
+    let recorded: Int
 
-    package init(_ all: [TallySubject]) {
-        self.all = all
-        recorded = all.prefix { [.node, .pool, .backend].contains($0.kind) }.count
+    init(hashes: [Int], heads: [TallySubject], recorded: Int) {
+        (self.hashes, self.heads, self.recorded) = (hashes, heads, recorded)
     }
 }

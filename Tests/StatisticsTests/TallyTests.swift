@@ -52,7 +52,7 @@ struct HistoryTests {
 
     private func reading(_ second: Int, _ subjects: SubjectList, _ counts: [Int]) -> Reading {
         let tallies = counts.map { Tally(requests: UInt64($0), failures: 0, inFlight: 1) }
-        return Reading(time: .seconds(second), subjects: subjects, counts: tallies)
+        return Reading(time: .seconds(second), subjects: subjects, counts: TallyList(tallies))
     }
 
     @Test("present rates are those of the last five seconds, also when backends change")
@@ -65,9 +65,35 @@ struct HistoryTests {
         #expect(readings.present.map(\.requests) == [1_200, 1_200, 720, 480, 0])
         // A second later the base is still the one five seconds before.
         readings.add(reading(6, one, [260, 260, 150, 110, 6]))
-        #expect(readings.present[0].requests == 1_600)
+        #expect(readings.present.map(\.requests).first == 1_600)
         readings.add(reading(11, two, [360, 360, 210, 50, 6]))
         #expect(readings.present.map(\.requests) == [1_200, 1_200, 1_200, 600, 0])
+    }
+
+    @Test("a report that is counted piece by piece gets the rate of each subject")
+    func pieces() {
+        func report(times: UInt64) -> NodeReport {
+            func tally(_ count: UInt64) -> Tally { Tally(requests: count * times, failures: 0, inFlight: 0) }
+            var report = NodeReport(pools: [PoolReport(), PoolReport()])
+            (report.traffic, report.listeners) = (tally(1), [ListenerReport()])
+            report.listeners[0].traffic = tally(2)
+            for (index, count) in [UInt64(3), 5].enumerated() {
+                (report.pools[index].name, report.pools[index].traffic) = ("\(index)", tally(count))
+                report.pools[index].backends = [BackendReport()]
+                report.pools[index].backends[0].traffic = tally(count + 1)
+            }
+            return report
+        }
+        var readings = Readings()
+        for step in 1...2 {
+            var (counted, rest) = (CountedTraffic(), report(times: UInt64(step)))
+            while !rest.pools.isEmpty { counted.add([rest.pools.removeFirst()]) }
+            counted.add(rest)
+            readings.add(counted, at: .seconds(5 * step))
+        }
+        var rates = report(times: 2)
+        readings.putRates(into: &rates)
+        #expect(rates == report(times: 12))
     }
 
     @Test("a history has the steps of the last quarter of an hour, and those after a known one")
@@ -125,7 +151,7 @@ struct HistoryTests {
     func size() {
         var history = History()
         let subjects = list((0..<1_000).map { "10.0.0.\($0):8000" })
-        let tallies = subjects.all.indices.map { Sample.traffic($0) }
+        let tallies = subjects.hashes.indices.map { Sample.traffic($0) }
         for step in 1...180 { history.add(tallies, of: subjects, step: UInt64(step)) }
         #expect(history.byteCount < 3_000_000)
     }
@@ -135,7 +161,7 @@ struct HistoryTests {
         var history = History()
         for step in 1...400 {
             let subjects = list((step..<step + 1_000).map { "\($0)" })
-            history.add(subjects.all.map { _ in Tally() }, of: subjects, step: UInt64(step))
+            history.add(subjects.hashes.map { _ in Tally() }, of: subjects, step: UInt64(step))
         }
         #expect(history.byteCount < 40_000)
         let course = history.courses(of: TallySubject(.backend, "web", "300"), after: 0).list.first
@@ -218,5 +244,12 @@ struct NumbersSumTests {
         var courses = Courses()
         courses.list = [course]
         _ = CoursesDocument(courses)
+    }
+}
+
+extension SubjectList {
+    convenience init(_ all: [TallySubject]) {
+        let heads = all.filter { [.node, .pool].contains($0.kind) }
+        self.init(hashes: all.map(\.hashValue), heads: heads, recorded: heads.count + all.count { $0.kind == .backend })
     }
 }

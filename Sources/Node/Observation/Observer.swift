@@ -23,8 +23,9 @@ final class Observer: Service {
         var history = History()
         /// With the present rates as its traffic; nil while nobody watches.
         var report: NodeReport?
-        /// What a member gets at its first question meanwhile: packed, and without the backends of pools that never had a request.
-        var packed: [UInt8] = []
+        /// What a member gets at its first question meanwhile: its pools, some at a time, and then the rest, each packed as a report
+        /// with counts. Pools that never had a request have no backends there.
+        var packed: [[UInt8]] = []
         /// Until when somebody counts as watching.
         var watchedUntil = Duration.zero
         /// The reading of the counters that is under way; all who ask meanwhile wait for it.
@@ -108,12 +109,20 @@ final class Observer: Service {
     }
 
     private var present: NodeReport {
-        let (whole, packed) = self.state.withLockedValue { ($0.report, $0.packed) }
-        var report = whole ?? Packer.value(NodeReport.self, in: packed) ?? NodeReport()
+        let (whole, packed, readings) = self.state.withLockedValue { ($0.report, $0.packed, $0.readings) }
+        var report = whole ?? Self.unpack(packed, withRatesOf: readings)
         report.faults = self.faults.withLockedValue { $0 }
         report.messages = NodeLog.shared.recent.all.map { message in
             LoggedMessage(time: message.time, level: message.level.rawValue, text: message.text)
         }
+        return report
+    }
+
+    private static func unpack(_ packed: [[UInt8]], withRatesOf readings: Readings) -> NodeReport {
+        let pieces = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
+        var report = pieces.last ?? NodeReport()
+        report.pools = pieces.flatMap(\.pools)
+        readings.putRates(into: &report)
         return report
     }
 
@@ -130,10 +139,18 @@ final class Observer: Service {
     private func lookAlone() async {
         let start = Self.now
         let isWatched = self.state.withLockedValue { start < $0.watchedUntil }
-        var (report, time) = (await self.proxy.report(isWhole: isWatched), Self.now)
+        var (counted, pools, packed) = (CountedTraffic(), [PoolReport](), [[UInt8]]())
+        var report = await self.proxy.report(isWhole: isWatched) { some in
+            counted.add(some)
+            if isWatched { pools += some } else { packed.append(Packer.bytes(NodeReport(pools: some))) }
+        }
+        let time = Self.now
+        counted.add(report)
+        if isWatched { swap(&report.pools, &pools) } else { packed.append(Packer.bytes(report)) }
         self.state.withLockedValue { state in
-            state.readings.add(&report, at: time)
-            (state.report, state.packed) = isWatched ? (report, []) : (nil, Packer.bytes(report))
+            state.readings.add(counted, at: time)
+            if isWatched { state.readings.putRates(into: &report) }
+            (state.report, state.packed) = (isWatched ? report : nil, packed)
             state.look = nil
             state.cost = Self.now - start
         }

@@ -14,113 +14,9 @@ package import Statistics
 import Tracing
 
 extension ProxyServer {
-    /// What event loops counted.
-    ///
-    /// By name and not by index: while pools change, loops have different lists.
-    private struct LoopCounts: Sendable {
-        var pools: [String: PoolMetrics] = [:]
-        /// By backend; each object is retained, so that no other can get the same identifier meanwhile.
-        var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
-        /// What was counted at backends that have left, by pool.
-        var former: [String: BackendCounts] = [:]
-        var listeners: [String: ListenerMetrics] = [:]
-        var streams: [String: StreamTotals] = [:]
-        var exchanges = 0
-
-        mutating func add(_ part: LoopPart) {
-            self.pools.reserveCapacity(part.pools.count)
-            for pool in part.pools {
-                self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
-                if pool.former != BackendCounts() { self.former[pool.name, default: BackendCounts()].add(pool.former) }
-                for backend in pool.backends {
-                    let key = ObjectIdentifier(backend.backend)
-                    if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
-                }
-            }
-            for (name, metrics, streams) in part.listeners {
-                self.listeners[name, default: ListenerMetrics()].merge(metrics)
-                self.streams[name, default: StreamTotals()].merge(streams)
-            }
-            self.exchanges += part.exchanges
-        }
-
-        /// Counts backends as former ones that are in none of these lists any more, though an event loop still has them.
-        mutating func part(except rosters: [PoolRoster]) {
-            guard !self.backends.isEmpty else { return }
-            let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
-            for (key, sum) in self.backends where !present.contains(key) {
-                self.former[sum.pool, default: BackendCounts()].add(sum.counts)
-            }
-        }
-    }
-
-    /// Some backends of one pool.
-    private struct Selection: Sendable {
-        let pool: String
-        let backends: Set<ObjectIdentifier>
-
-        func contains(_ backend: BackendShared) -> Bool { self.backends.contains(ObjectIdentifier(backend)) }
-    }
-
-    /// What one event loop counted.
-    ///
-    /// The loop itself only copies: its requests would have to wait while counts of thousands of backends are added up.
-    private struct LoopPart: Sendable {
-        struct Pool: Sendable {
-            let name: String
-            let metrics: PoolMetrics
-            let former: BackendCounts
-            let backends: [LoopBackendCounts]
-        }
-
-        let pools: [Pool]
-        let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
-        let exchanges: Int
-
-        /// `only`: Nil for everything.
-        init(_ worker: Worker, only: Selection?) {
-            let now = WallClock.seconds
-            self.pools = worker.pools.filter { only == nil || $0.settings.name == only?.pool }.map { pool in
-                let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
-                    guard only?.contains(backend.shared) ?? true else { return nil }
-                    let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions.count(now: now))
-                    // Of thousands of backends an event loop has used few.
-                    guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
-                    else { return nil }
-                    return LoopBackendCounts(
-                        backend: backend.shared,
-                        pool: pool.settings.name,
-                        counts: backend.counts,
-                        idle: idle,
-                        duration: backend.duration,
-                        sessions: sessions
-                    )
-                }
-                let (metrics, former) = (pool.metrics, pool.formerCounts)
-                return Pool(name: pool.settings.name, metrics: metrics, former: former, backends: backends)
-            }
-            let listeners = only == nil ? worker.listeners : []
-            self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
-            self.exchanges = worker.exchangeCount
-        }
-    }
-
-    private struct LoopBackendCounts: Sendable {
-        let backend: BackendShared
-        let pool: String
-        var counts: BackendCounts
-        var idle: Int
-        var duration: DurationHistogram?
-        var sessions: SessionCount?
-
-        mutating func add(_ other: LoopBackendCounts) {
-            self.counts.add(other.counts)
-            self.idle += other.idle
-            if let sessions = other.sessions { self.sessions = self.sessions?.united(with: sessions) ?? sessions }
-            guard let duration = other.duration else { return }
-            if self.duration?.merge(duration) == nil { self.duration = duration }
-        }
-    }
+    /// Pools that are reported at a time: the memory for a report of thousands is then used again and again, and no event loop has to
+    /// copy the counts of all in one turn.
+    static let reportedPoolsMax = 128
 
     /// What the control side knows of one pool.
     private struct Supervision: Sendable {
@@ -148,26 +44,29 @@ extension ProxyServer {
     /// What the data plane is and has done, with all traffic as counts since the start.
     ///
     /// The log's messages, the lists that backends come from, and whether the node is ready are still missing.
+    package func report() async -> NodeReport {
+        var pools: [PoolReport] = []
+        var report = await self.report(isWhole: true) { pools += $0 }
+        report.pools = pools
+        return report
+    }
+
+    /// The same without its pools, which `take` gets before, some at a time and in their order.
+    ///
     /// `isWhole`: If false, pools of Ingresses and containers have no backends in the report until their first request, unless they
     /// have health checks. There may be tens of thousands of such backends.
-    package func report(isWhole: Bool = true) async -> NodeReport {
-        var counts = await self.counts(of: nil)
+    package func report(isWhole: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
         }
-        let used = Set(counts.backends.values.map(\.pool))
-        let gathered = self.controlLoop.submit {
-            supervisors.map { supervisor in
-                let pool = supervisor.shared.pool
-                let isWanted = isWhole || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
-                return Supervision(supervisor, withBackends: isWanted)
-            }
-        }
-        // The control loop runs until the node has ended.
-        let supervisions = (try? await gathered.get()) ?? []
-        counts.part(except: supervisions.map(\.roster))
         var report = NodeReport()
-        report.pools = zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
+        for start in stride(from: 0, to: supervisors.count, by: Self.reportedPoolsMax) {
+            let some = Array(supervisors.dropFirst(start).prefix(Self.reportedPoolsMax))
+            let pools = await self.reports(of: some, from: start, isWhole: isWhole)
+            for pool in pools { report.traffic += pool.traffic }
+            take(pools)
+        }
+        let counts = await LoopCounts(of: self.workers, only: CountSelection(hasListeners: true))
         let addresses = self.listeners
         report.listeners = listeners.map { listener in
             var listener = listener
@@ -187,7 +86,7 @@ extension ProxyServer {
             return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
         }
         report.inFlight = counts.exchanges
-        report.addTraffic()
+        report.addOwnTraffic()
         let (losses, spans) = (self.accessLogCounts.now, self.spans.counts)
         report.accessLogDroppedBytes = Int(clamping: losses.bytes)
         report.accessLogFailures = Int(clamping: losses.failures)
@@ -195,6 +94,24 @@ extension ProxyServer {
         report.exportedSpans = Int(clamping: spans.exported)
         report.lostSpans = ["refused": Int(clamping: spans.refused), "queue_full": Int(clamping: spans.dropped)]
         return report
+    }
+
+    /// `start`: The index of the first of these pools among all.
+    private func reports(of supervisors: [PoolSupervisor], from start: Int, isWhole: Bool) async -> [PoolReport] {
+        let selection = CountSelection(pools: supervisors.map(\.shared.settings.name), start: start)
+        var counts = await LoopCounts(of: self.workers, only: selection)
+        let used = Set(counts.backends.values.map(\.pool))
+        let gathered = self.controlLoop.submit {
+            supervisors.map { supervisor in
+                let pool = supervisor.shared.pool
+                let isWanted = isWhole || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
+                return Supervision(supervisor, withBackends: isWanted)
+            }
+        }
+        // The control loop runs until the node has ended.
+        let supervisions = (try? await gathered.get()) ?? []
+        counts.part(except: supervisions.map(\.roster))
+        return zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
     }
 
     /// The backends of ``report()`` that have this name or come from this entry; nil when no pool has that name.
@@ -208,18 +125,8 @@ extension ProxyServer {
         func isMeant(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
         let roster = supervision.roster
         let meant = zip(roster.configured, roster.backends).filter { isMeant($0.0) }.map { ObjectIdentifier($0.1) }
-        let counts = await self.counts(of: Selection(pool: pool, backends: Set(meant)))
+        let counts = await LoopCounts(of: self.workers, only: CountSelection(pools: [pool], backends: Set(meant)))
         return Self.backends(counts, supervision, where: isMeant)
-    }
-
-    /// What all event loops counted; `only`: nil for everything.
-    private func counts(of only: Selection?) async -> LoopCounts {
-        var counts = LoopCounts()
-        for worker in self.workers {
-            let part = try? await worker.eventLoop.submit { LoopPart(worker, only: only) }.get()
-            if let part { counts.add(part) }
-        }
-        return counts
     }
 
     /// Exchanges in flight, without all else that ``report()`` gathers.
@@ -315,13 +222,12 @@ extension ProxyServer {
 }
 
 extension NodeReport {
-    /// Adds up the traffic of the whole node.
-    fileprivate mutating func addTraffic() {
-        // Requests that listeners answer themselves reach no pool.
+    /// Adds the requests that listeners answer themselves to those of all pools.
+    fileprivate mutating func addOwnTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
             sum + listener.answers.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
         }
-        self.traffic = self.pools.map(\.traffic).reduce(Tally(requests: UInt64(own), failures: 0, inFlight: 0), +)
+        self.traffic += Tally(requests: UInt64(own), failures: 0, inFlight: 0)
         self.traffic.inFlight = UInt32(clamping: self.inFlight)
     }
 }

@@ -1,0 +1,130 @@
+import Backends
+import Base
+import EventLoops
+import NIOCore
+import Statistics
+
+/// What event loops counted.
+///
+/// By name and not by index: while pools change, loops have different lists.
+struct LoopCounts: Sendable {
+    var pools: [String: PoolMetrics] = [:]
+    /// By backend; each object is retained, so that no other can get the same identifier meanwhile.
+    var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
+    /// What was counted at backends that have left, by pool.
+    var former: [String: BackendCounts] = [:]
+    var listeners: [String: ListenerMetrics] = [:]
+    var streams: [String: StreamTotals] = [:]
+    var exchanges = 0
+
+    /// Asks all event loops at the same time.
+    init(of workers: [Worker], only selection: CountSelection) async {
+        let parts = workers.map { worker in worker.eventLoop.submit { LoopPart(worker, only: selection) } }
+        for part in parts {
+            if let part = try? await part.get() { self.add(part) }
+        }
+    }
+
+    private mutating func add(_ part: LoopPart) {
+        self.pools.reserveCapacity(part.pools.count)
+        for pool in part.pools {
+            self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
+            if pool.former != BackendCounts() { self.former[pool.name, default: BackendCounts()].add(pool.former) }
+            for backend in pool.backends {
+                let key = ObjectIdentifier(backend.backend)
+                if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
+            }
+        }
+        for (name, metrics, streams) in part.listeners {
+            self.listeners[name, default: ListenerMetrics()].merge(metrics)
+            self.streams[name, default: StreamTotals()].merge(streams)
+        }
+        self.exchanges += part.exchanges
+    }
+
+    /// Counts backends as former ones that are in none of these lists any more, though an event loop still has them.
+    mutating func part(except rosters: [PoolRoster]) {
+        guard !self.backends.isEmpty else { return }
+        let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
+        for (key, sum) in self.backends where !present.contains(key) {
+            self.former[sum.pool, default: BackendCounts()].add(sum.counts)
+        }
+    }
+}
+
+/// What event loops are asked for.
+struct CountSelection: Sendable {
+    /// The names of pools that follow each other in the node's list, and the index of the first one.
+    var pools: [String] = []
+    var start = 0
+    /// Nil for all backends of these pools.
+    var backends: Set<ObjectIdentifier>?
+    var hasListeners = false
+
+    fileprivate func pools(of worker: Worker) -> [LoopPool] {
+        let expected = worker.pools.dropFirst(self.start).prefix(self.pools.count)
+        guard !expected.elementsEqual(self.pools, by: { $0.settings.name == $1 }) else { return Array(expected) }
+        // The list has changed meanwhile.
+        let names = Set(self.pools)
+        return worker.pools.filter { names.contains($0.settings.name) }
+    }
+}
+
+/// What one event loop counted.
+///
+/// The loop itself only copies: its requests would have to wait while counts of thousands of backends are added up.
+private struct LoopPart: Sendable {
+    struct Pool: Sendable {
+        let name: String
+        let metrics: PoolMetrics
+        let former: BackendCounts
+        let backends: [LoopBackendCounts]
+    }
+
+    let pools: [Pool]
+    let listeners: [(name: String, metrics: ListenerMetrics, streams: StreamTotals)]
+    let exchanges: Int
+
+    init(_ worker: Worker, only selection: CountSelection) {
+        let now = WallClock.seconds
+        self.pools = selection.pools(of: worker).map { pool in
+            let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
+                guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
+                let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions.count(now: now))
+                // Of thousands of backends an event loop has used few.
+                guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
+                else { return nil }
+                return LoopBackendCounts(
+                    backend: backend.shared,
+                    pool: pool.settings.name,
+                    counts: backend.counts,
+                    idle: idle,
+                    duration: backend.duration,
+                    sessions: sessions
+                )
+            }
+            let (metrics, former) = (pool.metrics, pool.formerCounts)
+            return Pool(name: pool.settings.name, metrics: metrics, former: former, backends: backends)
+        }
+        let listeners = selection.hasListeners ? worker.listeners : []
+        self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
+        self.exchanges = worker.exchangeCount
+    }
+}
+
+struct LoopBackendCounts: Sendable {
+    let backend: BackendShared
+    let pool: String
+    var counts: BackendCounts
+    var idle: Int
+    var duration: DurationHistogram?
+    var sessions: SessionCount?
+
+    mutating func add(_ other: LoopBackendCounts) {
+        self.counts.add(other.counts)
+        self.idle += other.idle
+        if let sessions = other.sessions { self.sessions = self.sessions?.united(with: sessions) ?? sessions }
+        guard let duration = other.duration else { return }
+        if self.duration?.merge(duration) == nil { self.duration = duration }
+    }
+}

@@ -1,0 +1,36 @@
+/// Tallies in their packed form, which takes a tenth of the memory; a node may have tens of thousands.
+package struct TallyList: Sequence, Sendable {
+    private var writer = Packer([], isReading: false)
+
+    package struct Iterator: IteratorProtocol {
+        fileprivate var reader: Packer
+
+        /// Where the next tally begins; see ``TallyList/subscript(at:)``.
+        var position: Int { reader.position }
+
+        package mutating func next() -> Tally? {
+            guard reader.position < reader.bytes.count else { return nil }
+            var tally = Tally()
+            tally.pack(&reader)
+            return tally
+        }
+    }
+
+    init() {}
+
+    package init(_ tallies: some Sequence<Tally>) {
+        for tally in tallies { append(tally) }
+    }
+
+    init(joining lists: [TallyList]) { writer = Packer(lists.flatMap(\.writer.bytes), isReading: false) }
+
+    mutating func append(_ tally: consuming Tally) { tally.pack(&writer) }
+
+    package func makeIterator() -> Iterator { Iterator(reader: Packer(writer.bytes, isReading: true)) }
+
+    /// The tally that begins at a position that an iterator has had.
+    subscript(at position: Int) -> Tally {
+        var rest = Iterator(reader: Packer(writer.bytes, isReading: true, position: position))
+        return rest.next() ?? Tally()
+    }
+}

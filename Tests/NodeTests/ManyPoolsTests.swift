@@ -1,0 +1,30 @@
+import Testing
+
+@testable import Harness
+
+/// A node reports its pools some at a time.
+@Suite("Many pools") struct ManyPoolsTests {
+    @Test("each has its own counts, whichever event loop has counted them")
+    func counts() async throws {
+        let backend = try Backend.answering()
+        let yaml = """
+
+            node: {threads: 2, state_directory: /nonexistent}
+            admin: {address: "127.0.0.1:0"}
+            listeners:
+              web:
+                address: "127.0.0.1:0"
+                routes: [\((0..<300).map { "{match: {path: /\($0)}, pool: p\($0)}" }.joined(separator: ", "))]
+            pools: {\((0..<300).map { #"p\#($0): {backends: ["\#(backend.address)"]}"# }.joined(separator: ", "))}
+            """
+        try await serve(yaml: yaml, stopping: [backend]) { node in
+            let asked = [0, 127, 128, 299]
+            for client in [try node.client(), try node.client()] {
+                for number in asked { #expect(try client.exchange(Request.get("/\(number)")).status == 200) }
+            }
+            let lines = try await node.admin("/metrics").text.split(separator: "\n")
+                .filter { $0.hasPrefix("apus_backend_requests_total{") && $0.contains("\(backend.address)") }
+            #expect(lines.map { $0.hasSuffix(" 2") } == (0..<300).map(asked.contains))
+        }
+    }
+}
