@@ -4,13 +4,10 @@ import Statistics
 
 /// What one event loop counted for one pool as a whole; merged over the loops for reports.
 struct PoolMetrics: Sendable {
-    /// Pools share it until they count something.
-    private static let noReasons = [UInt64](repeating: 0, count: AnswerReason.allCases.count)
-
-    /// Responses by the status codes that have occurred, the lowest first: few do, and 200 is nearly always the first.
-    private(set) var responses: [(status: Int, count: UInt64)] = []
+    /// Responses by their status codes.
+    private(set) var responses = SparseCounts()
     /// Ends that were not the backend's response, by ``AnswerReason``.
-    var reasons = Self.noReasons
+    var reasons = SparseCounts()
     /// Answers of backends that were refused, by the rule that they broke.
     var faults: [String: UInt64] = [:]
     /// From the end of a request's head to the end of its response.
@@ -27,15 +24,8 @@ struct PoolMetrics: Sendable {
     var retriesRefused: UInt64 = 0
 
     /// Counts a response; codes outside 100 to 999 do not occur.
-    mutating func countResponse(status: Int, times: UInt64 = 1) {
-        guard (100...999).contains(status) else { return }
-        var index = 0
-        while index < self.responses.count, self.responses[index].status < status { index += 1 }
-        if index < self.responses.count, self.responses[index].status == status {
-            self.responses[index].count &+= times
-        } else {
-            self.responses.insert((status, times), at: index)
-        }
+    mutating func countResponse(status: Int) {
+        if (100...999).contains(status) { self.responses.add(status) }
     }
 
     /// Counts what became of a request in a pool with sticky cookies.
@@ -45,8 +35,8 @@ struct PoolMetrics: Sendable {
     }
 
     mutating func merge(_ other: PoolMetrics) {
-        for (status, count) in other.responses { self.countResponse(status: status, times: count) }
-        for (index, count) in other.reasons.enumerated() where count > 0 { self.reasons[index] &+= count }
+        self.responses.merge(other.responses)
+        self.reasons.merge(other.reasons)
         self.faults.merge(other.faults, uniquingKeysWith: &+)
         if self.sessions.isEmpty {
             self.sessions = other.sessions
@@ -62,11 +52,33 @@ struct PoolMetrics: Sendable {
     }
 }
 
+/// Counts by numbers of which few occur, such as status codes.
+struct SparseCounts: Sendable {
+    /// The lowest number first; of status codes 200 is nearly always that one.
+    private(set) var all: [(number: Int, count: UInt64)] = []
+
+    mutating func add(_ number: Int, times: UInt64 = 1) {
+        var index = 0
+        while index < self.all.count, self.all[index].number < number { index += 1 }
+        if index < self.all.count, self.all[index].number == number {
+            self.all[index].count &+= times
+        } else {
+            self.all.insert((number, times), at: index)
+        }
+    }
+
+    mutating func merge(_ other: Self) {
+        for (number, count) in other.all { self.add(number, times: count) }
+    }
+}
+
 extension PoolReport {
     /// Adds what event loops counted for the pool as a whole; its backends are there already.
     mutating func add(_ metrics: PoolMetrics) {
-        for (status, count) in metrics.responses { self.responses["\(status)"] = Int(clamping: count) }
-        self.reasons = metrics.reasons.named(AnswerReason.names)
+        for (status, count) in metrics.responses.all { self.responses["\(status)"] = Int(clamping: count) }
+        for (reason, count) in metrics.reasons.all {
+            self.reasons["\(AnswerReason.names[reason])"] = Int(clamping: count)
+        }
         self.faults = metrics.faults.mapValues { Int(clamping: $0) }
         self.duration = metrics.duration.report
         self.requestBytes = Int(clamping: metrics.requestBytes)

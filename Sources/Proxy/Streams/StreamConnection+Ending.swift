@@ -166,7 +166,7 @@ extension StreamConnection {
         if self.isInFlight { self.worker.exchangeCount -= 1 }
         if let reason = self.record.reason {
             if let pool = self.pool {
-                pool.metrics.reasons[Int(reason.rawValue)] &+= 1
+                pool.metrics.reasons.add(Int(reason.rawValue))
             } else {
                 self.listener.metrics.reasons[Int(reason.rawValue)] &+= 1
             }

@@ -239,7 +239,7 @@ struct RandomPlay {
         for reason in AnswerReason.allCases {
             let place = Int(reason.rawValue)
             let count =
-                worker.pools.map(\.metrics.reasons).reduce(0) { $0 + $1[place] }
+                worker.pools.flatMap(\.metrics.reasons.all).reduce(0) { $1.number == place ? $0 + $1.count : $0 }
                 + worker.listeners.map(\.metrics.reasons).reduce(0) { $0 + $1[place] }
             if count > 0 { self.tally.reasons["\(reason.name)", default: 0] += Int(count) }
         }

@@ -96,7 +96,7 @@ enum Accounting {
         }
         // An exchange that began before a reload counts in the pool that has replaced its own, since that is the one in reports.
         let pool = own.latest
-        if let reason { pool.metrics.reasons[Int(reason.rawValue)] &+= 1 }
+        if let reason { pool.metrics.reasons.add(Int(reason.rawValue)) }
         if let fault { pool.metrics.faults[fault.rule, default: 0] &+= 1 }
         if exchange.machine.isTunnel {
             listener.metrics.tunnels -= 1
