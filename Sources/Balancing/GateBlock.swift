@@ -5,6 +5,9 @@ import Synchronization
 /// Lanes without a backend have a counter that stays 0, an infinite reciprocal weight and an index that no backend has, so their
 /// score is infinite. Sendable because the pointers never change and lead to atomics.
 struct GateBlock: @unchecked Sendable {
+    /// The counter that lanes without a backend point at.
+    private static let nobody = PaddedCounter(repeating: 0)
+
     private typealias Counter = UnsafeMutablePointer<Atomic<Int>>
 
     private let counters: (Counter, Counter, Counter, Counter, Counter, Counter, Counter, Counter)
@@ -17,10 +20,9 @@ struct GateBlock: @unchecked Sendable {
     /// - Parameters:
     ///   - gates: One for each lane, from the first on; nil where there is none.
     ///   - configured: The configured index of each.
-    ///   - nobody: The counter that lanes without a backend point at; must live as long as the block.
-    init(_ gates: [Gate?], configured: [Int], nobody: PaddedCounter) {
+    init(_ gates: [Gate?], configured: [Int]) {
         func counter(_ lane: Int) -> Counter {
-            lane < gates.count ? gates[lane]?.counter ?? nobody.address : nobody.address
+            lane < gates.count ? gates[lane]?.counter ?? Self.nobody.address : Self.nobody.address
         }
         counters = (
             counter(0), counter(1), counter(2), counter(3), counter(4), counter(5), counter(6), counter(7)

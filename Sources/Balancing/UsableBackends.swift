@@ -14,8 +14,6 @@ struct UsableBackends: Sendable {
     let hasLimits: Bool
     /// The score of the heaviest backend when it is idle: the lowest possible score.
     private let floor: Float
-    /// The counter that unused lanes of the last block point at.
-    private static let nobody = PaddedCounter(repeating: 0)
 
     /// Packs some of a table's backends.
     ///
@@ -30,7 +28,7 @@ struct UsableBackends: Sendable {
         hasLimits = gates.contains { $0.limit != .max }
         blocks = stride(from: 0, to: chosen.count, by: 8).map { start in
             let range = start..<min(start + 8, chosen.count)
-            return GateBlock(Array(gates[range]), configured: Array(chosen[range]), nobody: Self.nobody)
+            return GateBlock(Array(gates[range]), configured: Array(chosen[range]))
         }
     }
 

@@ -42,8 +42,8 @@ package struct PoolCoordinator: Sendable {
         constants: WaterFilling.Constants = WaterFilling.Constants()
     ) {
         let isNear = backends.map(\.isNear)
-        board = TargetBoard(isNear: isNear)
         policy = WaterFilling(node: node, backends: backends.map(\.name), isNear: isNear, constants: constants)
+        board = TargetBoard(policy.layout)
         self.backends = backends
         limits = backends.map { _ in SharedLimit() }
         own = backends.map(\.load.inFlight)

@@ -17,13 +17,9 @@ struct TargetBlocks: Sendable {
     /// The blocks of each tier.
     private let tiers: (near: Range<Int>, far: Range<Int>)
     private let hasLimits: Bool
-    /// The counter that lanes without a backend point at.
-    private let nobody: PaddedCounter
 
     /// The blocks of a table; none without a board.
     init(gates: [Gate], board: TargetBoard?) {
-        let nobody = PaddedCounter(repeating: 0)
-        self.nobody = nobody
         hasLimits = gates.contains { $0.limit != .max && $0.limit != 0 }
         let layout = board?.layout ?? TierLayout(isNear: [])
         tiers = (layout.tiers.first ?? 0..<0, layout.tiers.dropFirst().first ?? 0..<0)
@@ -32,7 +28,7 @@ struct TargetBlocks: Sendable {
             let lanes: [Gate?] = indices.map { $0 >= 0 && gates[$0].limit > 0 ? gates[$0] : nil }
             let salt = SIMD2(Mixing.mix(UInt64(2 * number)), Mixing.mix(UInt64(2 * number + 1)))
             var block = Block(
-                gates: GateBlock(lanes, configured: Array(indices), nobody: nobody),
+                gates: GateBlock(lanes, configured: Array(indices)),
                 salt: unsafeBitCast(salt, to: SIMD8<UInt16>.self)
             )
             for lane in lanes.indices where lanes[lane] != nil { block.bias[lane] = 0 }

@@ -17,16 +17,14 @@ package final class TargetBoard: Sendable {
     nonisolated(unsafe) private let positions: UnsafeMutablePointer<Int32>
 
     /// A board without targets: picks follow the node's own counts and ``PickTable/Backend/maxConnections``.
-    ///
-    /// - Parameter isNear: By configured index, whether the backend is in the first tier, as of ``ZonePlan``.
-    package init(isNear: [Bool]) {
-        layout = TierLayout(isNear: isNear)
+    init(_ layout: TierLayout) {
+        self.layout = layout
         wordCount = BoardBlock.size * (1 + layout.vectorCount)
         // Two cache lines a block.
         let memory = UnsafeMutableRawPointer.allocate(byteCount: wordCount * 8, alignment: 64)
         words = memory.bindMemory(to: Atomic<UInt64>.self, capacity: wordCount)
         for number in 0..<wordCount { (words + number).initialize(to: Atomic(0)) }
-        positions = .allocate(capacity: max(1, isNear.count))
+        positions = .allocate(capacity: max(1, layout.positions.count))
         for (index, position) in layout.positions.enumerated() { positions[index] = Int32(position) }
         reader = BoardReader(words: words, positions: positions)
         for number in 0..<layout.vectorCount {
