@@ -5,6 +5,9 @@ import Gossip
 ///
 /// Picks, checks and the cluster's counts refer to a backend by its index in this list.
 package final class PoolRoster: Sendable {
+    /// Up to so many keys are searched, which is quicker than a table and saves its memory.
+    private static let searchedMax = 8
+
     /// The backends as configured, or as the source outside of the configuration that keeps the list has them.
     package let configured: [Pool.Backend]
     /// What event loops share of each.
@@ -15,7 +18,7 @@ package final class PoolRoster: Sendable {
     package let number: Int
     /// By backend, its index in the list before; nil for one that was not there.
     package let formerIndices: [Int?]
-    /// By key, the backends' indices.
+    /// By key, the backends' indices; empty for a short list.
     private let indices: [BackendKey: Int]
     /// Whether there may be backends that cannot be found now: the list is empty, or a host name has no address.
     package let isIncomplete: Bool
@@ -73,7 +76,7 @@ package final class PoolRoster: Sendable {
         }
         let keys = self.backends.map(\.key)
         self.keys = keys
-        self.indices = Dictionary(zip(keys, keys.indices), uniquingKeysWith: { first, _ in first })
+        self.indices = keys.count <= Self.searchedMax ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
         self.isIncomplete = configured.isEmpty || configured.contains(where: \.isLost)
         self.sticky = stickyKeys.flatMap { ring in
             pool.sticky.map {
@@ -105,7 +108,7 @@ package final class PoolRoster: Sendable {
     }
 
     /// The index of the backend that the cluster knows by this key; nil when it is not in the list.
-    func index(of key: BackendKey) -> Int? { self.indices[key] }
+    func index(of key: BackendKey) -> Int? { self.indices.isEmpty ? self.keys.firstIndex(of: key) : self.indices[key] }
 }
 
 extension Pool.Backend {

@@ -44,7 +44,7 @@ extension PoolSupervisor {
             self.backends[backend].causes.cameUp()
             self.log(backend, "backend is up", [:])
             // It was down meanwhile, so the requests that failed say nothing of it any more: often it is a new process.
-            if self.backends[backend].ejection.end(now: now) { self.returned(backend) }
+            if self.backends[backend].ejection?.end(now: now) == true { self.returned(backend) }
         case .becameDown:
             self.backends[backend].causes.wentDown(reason, now: now)
             self.log(backend, "backend is down", ["reason": "\(reason)"])
@@ -160,15 +160,17 @@ extension PoolSupervisor {
         _ = self.judge(backend) { $0.failed(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
-        let ejected = self.backends.count { $0.ejection.isActive }
+        let ejected = self.backends.count(where: \.isEjected)
         let isAllowed = ejected < limits.most(of: self.backends.count)
-        let outcome = self.backends[backend].ejection.failuresReached(
+        var ejection = self.backends[backend].ejection ?? PassiveEjection()
+        let outcome = ejection.failuresReached(
             limits,
             isAllowed: isAllowed,
             cause: last.cause,
             servedAt: self.backends[backend].verdict?.servedAt,
             now: now
         )
+        self.backends[backend].ejection = ejection
         switch outcome {
         case .ejected(let until):
             self.backends[backend].checkCounts.ejections &+= 1
@@ -200,7 +202,7 @@ extension PoolSupervisor {
     /// Ends the ejections whose time is over; returns whether there were any.
     func endEjections(now: Duration) -> Bool {
         var isChanged = false
-        for index in self.backends.indices where self.backends[index].ejection.tick(now: now) {
+        for index in self.backends.indices where self.backends[index].ejection?.tick(now: now) == true {
             self.returned(index)
             isChanged = true
         }
@@ -209,7 +211,7 @@ extension PoolSupervisor {
 
     /// Ends the ejection of a backend that has passed a check, where that shows that it is back; returns whether it did.
     private func endEjection(of backend: Int) -> Bool {
-        guard !self.backends[backend].isDown, self.backends[backend].ejection.checked(now: self.now()) else {
+        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checked(now: self.now()) == true else {
             return false
         }
         self.returned(backend)

@@ -131,8 +131,8 @@ package final class PoolSupervisor: @unchecked Sendable {
     ) -> [SupervisedBackend] {
         roster.backends.indices.map { index in
             SupervisedBackend(
-                roster.configured[index],
-                roster.backends[index],
+                index,
+                in: roster,
                 former: indices[index].map { former[$0] },
                 rules: rules,
                 joinedAt: joinedAt

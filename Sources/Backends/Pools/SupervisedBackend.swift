@@ -7,9 +7,10 @@ package import Health
 /// All that the control side knows of one backend of a pool.
 ///
 /// Whatever is added here goes on when the pool's list changes and after a reload:
-/// ``init(_:_:former:rules:joinedAt:)`` makes the new record, and names what does not go on.
+/// ``init(_:in:former:rules:joinedAt:)`` makes the new record, and names what does not go on.
 package struct SupervisedBackend: Sendable {
-    package private(set) var configured: Pool.Backend
+    /// The pool's list and its index there, which take less memory than a copy of its entry.
+    private var entry: (list: [Pool.Backend], index: Int)
     /// What event loops share of it.
     package let shared: BackendShared
     /// When it joined the pool while that was in use; nil for one that was there from the beginning.
@@ -25,7 +26,8 @@ package struct SupervisedBackend: Sendable {
     @Boxed package var passedCheckAt: Duration?
     package var causes = DownCauses()
     package var overrides = BackendOverrides()
-    var ejection = PassiveEjection()
+    /// Nil until its requests have failed often enough for an ejection.
+    @Boxed var ejection: PassiveEjection?
     /// When it was last logged that it fails and cannot be ejected.
     @Boxed var limitLoggedAt: Duration?
     /// How its exchanges ended until the last review.
@@ -61,29 +63,29 @@ package struct SupervisedBackend: Sendable {
     /// `former`: The record until now, from which everything is taken over that is not named here; nil for a new backend.
     /// `joinedAt`: When the backend came, if it is new and the pool was in use.
     init(
-        _ configured: Pool.Backend,
-        _ shared: BackendShared,
+        _ index: Int,
+        in roster: PoolRoster,
         former: SupervisedBackend?,
         rules: Rules,
         joinedAt: Duration?
     ) {
-        self = former ?? SupervisedBackend(configured, shared, joinedAt: joinedAt)
-        self.configured = configured
+        self = former ?? SupervisedBackend(index, in: roster, joinedAt: joinedAt)
+        self.entry = (roster.configured, index)
         self.verdict = Self.verdict(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
         if self.verdict?.state != .down { self.causes.cameUp() }
         if !rules.canEject {
-            self.ejection = PassiveEjection()
+            self.ejection = nil
             self.causes.returned()
         }
         self.causes.setLost(self.isLost, now: rules.now)
     }
 
     /// A backend of which nothing is known.
-    private init(_ configured: Pool.Backend, _ shared: BackendShared, joinedAt: Duration?) {
-        self.configured = configured
-        self.shared = shared
+    private init(_ index: Int, in roster: PoolRoster, joinedAt: Duration?) {
+        self.entry = (roster.configured, index)
+        self.shared = roster.backends[index]
         self.joinedAt = joinedAt
-        self.totals = shared.load.totals
+        self.totals = self.shared.load.totals
     }
 
     private static func verdict(former: SupervisedBackend?, rules: Rules, isAdded: Bool) -> ClusterVerdict? {
@@ -108,6 +110,10 @@ package struct SupervisedBackend: Sendable {
 // MARK: What follows from it
 
 extension SupervisedBackend {
+    package var configured: Pool.Backend { self.entry.list[self.entry.index] }
+
+    var isEjected: Bool { self.ejection?.isActive == true }
+
     var weight: Int { self.overrides.weight(configured: self.configured.weight) }
 
     /// Whether its host name has no address, so that nothing can be sent there.
@@ -125,7 +131,7 @@ extension SupervisedBackend {
     var condition: BackendCondition {
         BackendCondition(
             check: self.verdict?.state,
-            isEjected: self.ejection.isActive,
+            isEjected: self.isEjected,
             isDraining: self.overrides.isDraining,
             isLost: self.isLost
         )
@@ -165,7 +171,7 @@ extension SupervisedBackend {
     /// When time alone changes something about it; nil for never.
     func nextEvent(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
         let step = slowStart?.nextStep(upSince: self.rampStart, now: now)
-        return .earlier(self.ejection.until, .earlier(self.verdict?.nextEvent, step))
+        return .earlier(self.ejection?.until, .earlier(self.verdict?.nextEvent, step))
     }
 
     /// What the pool's table picks by; `warmth`: the part of its weight that it gets while it warms up.
