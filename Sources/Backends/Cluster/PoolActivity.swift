@@ -69,7 +69,9 @@ struct ReportedPool {
         } else if !wasQuiet {
             let since = self.idleSince ?? time
             self.idleSince = time - since < Self.quietTime ? since : nil
-            if self.idleSince == nil { self.activity.rest() }
+            guard self.idleSince == nil else { return }
+            supervisor.endUse()
+            self.activity.rest()
         }
     }
 }

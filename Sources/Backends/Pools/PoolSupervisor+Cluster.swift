@@ -139,19 +139,25 @@ extension PoolSupervisor {
     }
 }
 
-// MARK: Pools that never had work
+// MARK: Pools without work
 
 extension PoolSupervisor {
     /// Whether it has no coordinator and reports nothing to members, which take that for nothing in flight.
     ///
-    /// Of thousands of Ingresses many never get a request. Limits have to be shared from the first request on.
+    /// Of thousands of Ingresses many seldom get a request. Limits have to be shared from the first request on.
     var isDormant: Bool { self.isUnused && !self.roster.hasLimits }
 
     private func lookForFirstWork() {
-        guard self.isUnused else { return }
-        if self.roster.backends.contains(where: { $0.load.inFlight > 0 || $0.load.totals.ended > 0 }) {
-            self.beginUse()
-        }
+        if self.isUnused, self.backends.contains(where: \.hasUnreviewedWork) { self.beginUse() }
+    }
+
+    /// No member has had work for it for a while.
+    func endUse() {
+        guard !self.isUnused, self.shared.pool.origin != nil else { return }
+        self.isUnused = true
+        guard self.isDormant else { return }
+        for index in self.backends.indices { self.backends[index].forgetOutcomes() }
+        if self.coordinator.take() != nil { self.update() }
     }
 
     private func beginUse() {

@@ -54,7 +54,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// What others have in flight, by member and backend.
     var othersInFlight: [String: [Int]] = [:]
     @Boxed var coordinator: PoolCoordinator?
-    /// Whether it is a pool from outside of the file for which no member has had work yet; see ``isDormant``.
+    /// Whether it is a pool from outside of the file for which no member has had work lately; see ``isDormant``.
     var isUnused: Bool
     /// The coordinator of the list before, with the indices that the present backends had there, until there is a new one.
     @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?

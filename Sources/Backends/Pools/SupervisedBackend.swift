@@ -199,6 +199,12 @@ extension SupervisedBackend {
         return self.successFactor.tick(successes: ended - failed, failures: failed)
     }
 
+    /// Whether exchanges are in flight, or have ended since the last review.
+    var hasUnreviewedWork: Bool { self.shared.load.inFlight > 0 || self.shared.load.totals.ended != self.totals.ended }
+
+    /// Begins anew with reviews, as if no exchange had ended yet.
+    mutating func forgetOutcomes() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
+
     /// Applies an event to the verdict; nil without one.
     mutating func judge(
         now: Duration,

@@ -95,6 +95,37 @@ import Testing
         #expect(reads(in: 200) == 200)
     }
 
+    @Test func a_pool_of_an_ingress_is_coordinated_and_reported_only_while_it_has_work() throws {
+        let keys = #"algorithm: least_connections, backends: ["127.0.0.1:1", "127.0.0.1:2"]"#
+        let supervisor = try Sample.supervisor(keys, origin: "ingress shop/web")
+        var (pools, time) = (ReportedPools(), supervisor.now())
+        pools.set(ListPatch(all: [supervisor]))
+        func isShared(after seconds: Int) -> Bool {
+            for _ in 0..<10 * seconds {
+                time += .milliseconds(100)
+                pools.read([supervisor], at: time)
+            }
+            #expect(pools.counts.isEmpty == (supervisor.snapshot.table.board == nil))
+            return !pools.counts.isEmpty
+        }
+        #expect(!isShared(after: 1))
+        for _ in 0..<2 {
+            let load = supervisor.roster.backends[0].load
+            load.increment()
+            #expect(isShared(after: 30))
+            load.end(nanoseconds: 1)
+            #expect(isShared(after: 5) && !isShared(after: 30))
+            // A request that begins and ends between two looks.
+            load.increment()
+            load.end(nanoseconds: 1)
+            #expect(isShared(after: 3) && !isShared(after: 30))
+            self.tell(supervisor, [1, 0], from: "b")
+            #expect(isShared(after: 30))
+            self.tell(supervisor, [0, 0], from: "b")
+            #expect(!isShared(after: 30))
+        }
+    }
+
     @Test func each_pool_keeps_its_place_in_the_report_while_lists_change() throws {
         let all = try [#""127.0.0.1:1""#, #""127.0.0.1:2", "127.0.0.1:3""#].map {
             try self.supervisor($0, "keepalive: 1")
