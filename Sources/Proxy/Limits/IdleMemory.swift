@@ -52,7 +52,7 @@ package final class IdleMemory: Sendable {
 /// Decides when memory is given back: taking pages anew costs time, so those that are soon used again should stay.
 struct MemoryReview {
     /// The fewest bytes that are worth the work.
-    static let least = 32 << 20
+    static let least = 8 << 20
 
     /// What cannot be given back, as far as is known.
     private var rest = 0
