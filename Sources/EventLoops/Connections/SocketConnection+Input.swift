@@ -21,6 +21,8 @@ extension SocketConnection {
         var isDelivering = false
         /// Whether the other end has finished sending.
         var isOver = false
+        /// Whether the kernel may be late to acknowledge the first bytes, as it is after ``StreamSocket/connect(to:)``.
+        var delaysAcknowledgement = false
 
         /// Takes in events from the kernel.
         mutating func note(_ events: SocketEvents) {
@@ -52,6 +54,11 @@ extension SocketConnection {
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
             let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadLess
             if isAll { self.input.isReadable = false }
+            if self.input.delaysAcknowledgement, !self.input.isEndNear {
+                // A backend that writes head and body apart, with Nagle's algorithm on, would wait 40 ms in between.
+                self.input.delaysAcknowledgement = false
+                StreamSocket.delayAcknowledgements(of: self.socket, false)
+            }
             self.user?.received(bytes)
             if isAll, self.input.isEndNear { self.inputEnded() }
         case .end:

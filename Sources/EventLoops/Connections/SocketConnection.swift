@@ -66,6 +66,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         }
         if case .unixDomainSocket = address { self.input.mayReadLess = true }
         self.isConnecting = true
+        self.input.delaysAcknowledgement = true
         self.output.isRoomWatched = true
         self.watch()
     }
@@ -106,8 +107,11 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         guard self.socket >= 0 else { return }
         self.input.note(events)
         if events.contains(.failed) { self.hasError = true }
-        if self.isConnecting, !self.isConnected(events) { return }
+        let wasConnecting = self.isConnecting
+        if wasConnecting, !self.isConnected(events) { return }
         if events.contains(.writable) { self.roomCame() }
+        // Where there were no bytes to end the handshake with, the other end would wait 200 ms; it may be the one to speak first.
+        if wasConnecting, self.socket >= 0 { StreamSocket.delayAcknowledgements(of: self.socket, false) }
         self.readOn()
         if self.hasError, !self.input.isAwaited || self.input.isOver { self.findError() }
         if !self.untold.isEmpty { self.tell() }

@@ -7,13 +7,15 @@ package import NIOCore
 package enum StreamSocket {
     /// Begins to open a connection.
     ///
-    /// Returns its non-blocking socket, which becomes writable when the connection is open.
+    /// Returns its non-blocking socket, which becomes writable when the connection is open. The last packet of its handshake waits
+    /// for the first bytes, which saves a packet and wakes the other end once less; ``delayAcknowledgements(of:_:)`` has to end that.
     static func connect(to address: SocketAddress) throws(IOError) -> CInt {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let socket = Glibc.socket(CInt(address.protocol.rawValue), type, 0)
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         self.sendAtOnce(socket)
         self.noticeSilentEnd(socket)
+        self.delayAcknowledgements(of: socket, true)
         guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) != 0, errno != EINPROGRESS else {
             return socket
         }
@@ -68,6 +70,12 @@ package enum StreamSocket {
     static func sendAtOnce(_ socket: CInt) -> Bool {
         var one: CInt = 1
         return setsockopt(socket, CInt(IPPROTO_TCP), TCP_NODELAY, &one, socklen_t(MemoryLayout<CInt>.size)) == 0
+    }
+
+    /// Lets acknowledgements wait for bytes to go with, or sends them at once again, one that waits included (tcp(7), TCP_QUICKACK).
+    static func delayAcknowledgements(of socket: CInt, _ areDelayed: Bool) {
+        var isQuick: CInt = areDelayed ? 0 : 1
+        _ = setsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &isQuick, socklen_t(MemoryLayout<CInt>.size))
     }
 
     /// Makes the next close reset the connection, so that the other end cannot mistake partial data for the whole.

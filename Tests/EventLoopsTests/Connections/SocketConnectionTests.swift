@@ -136,6 +136,36 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
+    @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
+        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
+        defer { listener.close() }
+        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        try await loop.submit {
+            notes.connection = SocketConnection(to: listener.localAddress, on: loop)
+            notes.connection?.user = notes
+        }.get()
+        var events = notes.events.makeAsyncIterator()
+        #expect(await events.next() == .connected)
+        var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
+        #expect(poll(&waiting, 1, 60_000) == 1)
+        let peer = try #require(try StreamSocket.accept(from: listener.descriptor)).socket
+        defer { close(peer) }
+        // As the kernel does when bytes are sent soon after the handshake.
+        try await loop.submit {
+            StreamSocket.delayAcknowledgements(of: notes.connection?.socket ?? -1, true)
+            notes.connection?.read()
+        }.get()
+        #expect(send(peer, "head", 4, 0) == 4)
+        #expect(await events.next() == .received("head"))
+        let isQuick = try await loop.submit {
+            var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
+            getsockopt(notes.connection?.socket ?? -1, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length)
+            return value
+        }.get()
+        #expect(isQuick == 1)
+        try await loop.shutdownGracefully()
+    }
+
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func all_bytes_arrive_once_and_in_order(seed: UInt64) async throws {
         var random = FastGenerator(seed: seed)
