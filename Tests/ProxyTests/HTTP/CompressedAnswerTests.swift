@@ -240,7 +240,7 @@ import Testing
             backend.send("\(Self.head)ETag: \"a\"\r\nTransfer-Encoding: chunked\r\n\r\n\(body)")
             _ = backend.deliver()
             #expect(stage.worker.compression.stored.heldBytes > 0)
-            #expect((CompressionLane.turnMax..<2 * CompressionLane.turnMax).contains(client.bytes.count))
+            #expect((CompressedBody.storedPartMax..<2 * CompressedBody.storedPartMax).contains(client.bytes.count))
             stage.settle()
             let payload = try self.payload(client)
             #expect(payload.text == text && payload.isWhole)

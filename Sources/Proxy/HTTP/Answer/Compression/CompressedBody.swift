@@ -8,6 +8,9 @@ import NIOCore
 /// What a backend has sent is flushed to the client as soon as the backend pauses. While some of it waits for a later iteration
 /// of the event loop, no more is read from the backend. Confined to its event loop.
 final class CompressedBody {
+    /// Bytes of a stored result that are written in one iteration of the event loop.
+    static let storedPartMax = 65_536
+
     /// Nil until there is something to compress.
     private var encoder: (any BodyEncoder)?
     private let kind: CompressionLane.Kind
@@ -82,7 +85,7 @@ final class CompressedBody {
     /// Writes the next part of a stored result: a client that does not read must not get all of it queued.
     private func writeStored(to output: inout ByteBuffer) {
         let rest = self.storedRest?.readableBytes ?? 0
-        guard let part = self.storedRest?.readSlice(length: min(rest, CompressionLane.turnMax)) else { return }
+        guard let part = self.storedRest?.readSlice(length: min(rest, Self.storedPartMax)) else { return }
         Self.write(chunk: part, to: &output)
         if part.readableBytes < rest { self.lane.enqueue(self) } else { self.writeEnd(to: &output) }
     }

@@ -6,8 +6,10 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class CompressionLane {
-    /// Bytes that are compressed in one iteration at the quickest level, which takes about a millisecond.
-    static let turnMax = 65_536
+    /// Bytes that are compressed in one iteration at the quickest level, which takes most of a millisecond.
+    ///
+    /// With fewer, the requests of the following answers go to backends one by one, and each wakes its backend.
+    static let turnMax = 262_144
     /// The fewest bytes that are worth compressing in an iteration.
     private static let partMin = 4_096
     /// The most memory for encoders; beyond that answers are not compressed.
@@ -38,7 +40,7 @@ final class CompressionLane {
         let isSmall: Bool
 
         /// How much more a byte costs than at the quickest level.
-        var cost: Int { self.level < 4 ? 1 : self.level < 7 ? 3 : 6 }
+        var cost: Int { self.level < 3 && !self.isSmall ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
             self.coding.encoder(level: self.level, isSmall: self.isSmall)
