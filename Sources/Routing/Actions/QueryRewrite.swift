@@ -39,10 +39,11 @@ struct QueryRewrite: Sendable {
         }
     }
 
-    var needsRequestID: Bool {
+    /// The texts that have values.
+    var templates: [CompiledTemplate] {
         switch self.form {
-        case .whole(let text): text.template?.needsRequestID == true
-        case .parameters(let set, _): set.contains { $0.value.template?.needsRequestID == true }
+        case .whole(let text): [text.template].compactMap(\.self)
+        case .parameters(let set, _): set.compactMap(\.value.template)
         }
     }
 

@@ -27,7 +27,9 @@ package final class RouteTemplates: Sendable {
     private let query: QueryRewrite?
     private let body: CompiledTemplate?
     private let headers: [CompiledTemplate?]
-    /// The expression whose groups the texts may name; nil for a route whose path has none.
+    /// Whether any text names a group of the path's expression.
+    let hasGroups: Bool
+    /// That expression; nil where there is none, or no text needs it.
     private let expression: RegularExpression?
     package let needsRequestID: Bool
 
@@ -49,11 +51,15 @@ package final class RouteTemplates: Sendable {
         self.query = query.map { QueryRewrite($0) }
         self.body = answer.flatMap { CompiledTemplate($0.body, for: TemplatePlace(contentType: $0.contentType)) }
         self.headers = answer?.headers.map { CompiledTemplate($0.value, for: TemplatePlace(field: $0.name)) } ?? []
-        self.expression =
-            if case .regex(let pattern) = route.match.path { try? RegularExpression.shared(pattern) } else { nil }
-        let texts = [self.host, self.path, self.body] + self.headers
-        let all = texts.compactMap(\.self) + [self.requestFields, self.responseFields].flatMap { $0?.templates ?? [] }
-        self.needsRequestID = self.query?.needsRequestID == true || all.contains { $0.needsRequestID }
+        var all = ([self.host, self.path, self.body] + self.headers).compactMap(\.self) + (self.query?.templates ?? [])
+        all += [self.requestFields, self.responseFields].flatMap { $0?.templates ?? [] }
+        self.hasGroups = all.contains(where: \.hasGroups)
+        if self.hasGroups, case .regex(let pattern) = route.match.path {
+            self.expression = try? RegularExpression.shared(pattern)
+        } else {
+            self.expression = nil
+        }
+        self.needsRequestID = all.contains(where: \.needsRequestID)
         if all.isEmpty, self.query == nil { return nil }
     }
 

@@ -10,14 +10,17 @@ struct PreparedRoutesTests {
     )
 
     private func route(_ number: Int, _ change: (inout Route) -> Void = { _ in }) -> Route {
-        var route = Route(match: Route.Match(hosts: [.exact("h\(number).test")], path: .prefix("/a")), pool: number)
+        var route = Route(
+            match: Route.Match(hosts: [.exact("h\(number).test")], path: .prefix("/a\(number)")),
+            pool: number
+        )
         route.options = options
         route.countedAs = "ingress \(number)"
         change(&route)
         return route
     }
 
-    @Test("routes for other hosts and pools share their texts and settings, and lead to their own pools")
+    @Test("routes for other hosts, paths and pools share their texts and settings, and lead to their own pools")
     func shared() throws {
         let actions = try Router([route(0), route(1)]).groups[0].actions
         #expect(actions[0].templates != nil && actions[0].templates === actions[1].templates)
@@ -25,10 +28,23 @@ struct PreparedRoutesTests {
         #expect(actions.map { if case .pool(let pool) = $0.target { pool } else { -1 } } == [0, 1])
     }
 
+    @Test("routes that use what their paths match have their own")
+    func paths() throws {
+        let changes: [(inout Route) -> Void] = [
+            { $0.rewrite.path = .prefix("/b") }, { $0.requestHeaders.set[0].value = "${1}" },
+        ]
+        for change in changes {
+            var routes = [route(0, change), route(1)]
+            routes[1].options = routes[0].options
+            let actions = try Router(routes).groups[0].actions
+            #expect(actions[0].templates !== actions[1].templates && actions[0].settings !== actions[1].settings)
+        }
+    }
+
     @Test("any other difference gives a route its own")
     func apart() throws {
         let changes: [(inout Route) -> Void] = [
-            { $0.match.path = .prefix("/b") }, { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },
+            { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },
             { $0.requestHeaders.remove = ["x"] }, { $0.answers.intercepted = [500...599] },
             { $0.target = .respond(.init()) },
         ]
