@@ -27,6 +27,8 @@ struct ReportedPool {
     static let quietTime = Duration.seconds(10)
     /// The time between two looks at a quiet pool; these also find work that began just as it became quiet.
     static let quietInterval = Duration.seconds(2)
+    /// The same for a dormant pool, after the first of these looks.
+    static let dormantInterval = Duration.seconds(20)
 
     let activity: PoolActivity
     let key: PoolKey
@@ -61,7 +63,8 @@ struct ReportedPool {
             .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
         }
         // Spread by the key, so that not all are read in one turn.
-        self.dueAt = time + Self.quietInterval - .milliseconds(self.key.rawValue % 500)
+        let interval = wasQuiet && supervisor.isDormant ? Self.dormantInterval : Self.quietInterval
+        self.dueAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasWorkElsewhere
         {

@@ -171,15 +171,23 @@ package final class PoolSupervisor: @unchecked Sendable {
     }
 
     package var snapshot: PoolSnapshot {
-        PoolSnapshot(
+        var lists: [[Bool]] = []
+        /// Equal lists share their memory; in most pools each says the same of all backends.
+        func list(_ holds: (SupervisedBackend) -> Bool) -> [Bool] {
+            let list = self.backends.map(holds)
+            if let known = lists.first(where: { $0 == list }) { return known }
+            lists.append(list)
+            return list
+        }
+        return PoolSnapshot(
             roster: self.roster,
             table: self.table,
-            isUsable: self.backends.map(\.isUsable),
-            takesNew: self.backends.map { $0.isUsable && $0.weight > 0 },
-            isDown: self.backends.map(\.isDown),
-            keepsConnections: self.backends.map { $0.isUsable || $0.keepsSessions },
-            isDrained: self.backends.map { $0.state == .draining },
-            endsStreams: self.backends.map(\.endsStreams)
+            isUsable: list(\.isUsable),
+            takesNew: list { $0.isUsable && $0.weight > 0 },
+            isDown: list(\.isDown),
+            keepsConnections: list { $0.isUsable || $0.keepsSessions },
+            isDrained: list { $0.state == .draining },
+            endsStreams: list(\.endsStreams)
         )
     }
 

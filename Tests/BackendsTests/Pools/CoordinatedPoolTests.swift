@@ -118,7 +118,8 @@ import Testing
             // A request that begins and ends between two looks.
             load.increment()
             load.end(nanoseconds: 1)
-            #expect(isShared(after: 3) && !isShared(after: 30))
+            supervisor.shared.activity.wake()
+            #expect(isShared(after: 1) && !isShared(after: 30))
             self.tell(supervisor, [1, 0], from: "b")
             #expect(isShared(after: 30))
             self.tell(supervisor, [0, 0], from: "b")
