@@ -128,6 +128,18 @@ struct EndpointSlice: APIObject {
     }
 }
 
+extension EndpointSlice {
+    init(from decoder: any Decoder) throws {
+        let fields = try decoder.container(keyedBy: CodingKeys.self)
+        metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
+        // Nothing reads these, and there are thousands of slices.
+        (metadata.uid, metadata.creationTimestamp) = (nil, nil)
+        addressType = try fields.decode(String.self, forKey: .addressType)
+        ports = try fields.decodeIfPresent([NamedPort].self, forKey: .ports)
+        endpoints = try fields.decodeIfPresent([Endpoint].self, forKey: .endpoints)
+    }
+}
+
 struct Secret: APIObject {
     static let resource = (group: "api/v1", name: "secrets")
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.secrets }
