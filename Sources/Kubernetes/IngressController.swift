@@ -60,7 +60,7 @@ package final class IngressController: Sendable {
     /// Between two looks at what has changed.
     private static let interval = Duration.milliseconds(50)
     /// A change of routes is followed by a pause of so many times the time that it took, in which further ones gather.
-    private static let pauseFactor = 12
+    private static let pauseFactor = 16
     private static let pauseMax = Duration.seconds(5)
 
     private let source: KubernetesSource
