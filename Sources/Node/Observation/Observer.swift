@@ -118,6 +118,11 @@ final class Observer: Service {
         return report
     }
 
+    private static func pack(_ report: NodeReport) -> [UInt8] {
+        // Without the room that the bytes have gained while they grew.
+        Packer.bytes(report).withUnsafeBufferPointer { Array($0) }
+    }
+
     private static func unpack(_ packed: [[UInt8]], withRatesOf readings: Readings) -> NodeReport {
         let pieces = packed.compactMap { Packer.value(NodeReport.self, in: $0) }
         var report = pieces.last ?? NodeReport()
@@ -142,11 +147,11 @@ final class Observer: Service {
         var (counted, pools, packed) = (CountedTraffic(), [PoolReport](), [[UInt8]]())
         var report = await self.proxy.report(isWhole: isWatched) { some in
             counted.add(some)
-            if isWatched { pools += some } else { packed.append(Packer.bytes(NodeReport(pools: some))) }
+            if isWatched { pools += some } else { packed.append(Self.pack(NodeReport(pools: some))) }
         }
         let time = Self.now
         counted.add(report)
-        if isWatched { swap(&report.pools, &pools) } else { packed.append(Packer.bytes(report)) }
+        if isWatched { swap(&report.pools, &pools) } else { packed.append(Self.pack(report)) }
         self.state.withLockedValue { state in
             state.readings.add(counted, at: time)
             if isWatched { state.readings.putRates(into: &report) }

@@ -1,4 +1,5 @@
 import Backends
+import Base
 import NIOCore
 import Statistics
 
@@ -28,8 +29,8 @@ final class LoopBackend: @unchecked Sendable {
     var isLeft = false
     /// Whether its streams were last told to end.
     var hasEndedStreams = false
-    /// Sessions that came while it got nothing new.
-    var sessions = RecentSessions()
+    /// Sessions that came while it got nothing new; nil before the first one.
+    @Boxed var sessions: RecentSessions?
     fileprivate var counter: BackendCounter
 
     /// A backend without connections, whose counts go on from those of a counter.

@@ -90,7 +90,7 @@ private struct LoopPart: Sendable {
         self.pools = selection.pools(of: worker).map { pool in
             let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
                 guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
-                let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions.count(now: now))
+                let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions?.count(now: now))
                 // Of thousands of backends an event loop has used few.
                 guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
                 else { return nil }

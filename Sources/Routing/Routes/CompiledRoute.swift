@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import HTTPWire
 
 /// A route with its conditions in the form a request is compared with: bytes and compiled expressions.
@@ -38,18 +39,18 @@ struct CompiledRoute: Sendable {
     /// A client that is redirected to the scheme it has used already would be redirected for ever.
     let sparesSecure: Bool?
     /// Nil for every client.
-    let client: ClientCondition?
+    @Boxed private(set) var client: ClientCondition?
     let path: PathTest
     /// Names of methods; empty for all.
     let methods: [[UInt8]]
     let values: [ValueCondition]
     let query: [QueryCondition]
     /// The pool that a text names, which there must be; nil for none.
-    let pool: NamedPool?
+    @Boxed private(set) var pool: NamedPool?
     /// Names of the fields that say who the client is, and that are known only once the route is found.
     let provenNames: FieldNames
     /// Looked at when all else matches; nil for none.
-    let body: BodyCondition?
+    @Boxed private(set) var body: BodyCondition?
 
     /// Compiles the route at `place` that leads to `target`; `places` is given the parts of requests that it looks at.
     init(_ route: Route, at place: RoutePlace, target: RouteTarget, places: inout PlaceBook) throws {
