@@ -23,8 +23,10 @@ final class Observer: Service {
         var history = History()
         /// With the present rates as its traffic; nil while nobody watches.
         var report: NodeReport?
-        /// What a member gets at its first question meanwhile: its pools, some at a time, and then the rest, each packed as a report
-        /// with counts. Pools that never had a request have no backends there.
+        /// What a member gets at its first question meanwhile.
+        ///
+        /// Its pools, some at a time, and then the rest, each packed as a report with counts. Pools that never had a request have no
+        /// backends there.
         var packed: [[UInt8]] = []
         /// Until when somebody counts as watching.
         var watchedUntil = Duration.zero

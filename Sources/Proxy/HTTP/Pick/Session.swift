@@ -32,9 +32,9 @@ struct Session {
         self.home = index.map { pool.backends[$0] }
         if let index, !pool.present.table.takesNewWork(index) {
             let key = table.isOwn ? cookies.key(of: request.client) : cookies.substituteKey
-            let backend = pool.backends[index]
-            if backend.sessions == nil { backend.sessions = RecentSessions() }
-            backend.sessions?.insert(key ?? 0, now: WallClock.seconds)
+            let home = pool.backends[index]
+            if home.sessions == nil { home.sessions = RecentSessions() }
+            home.sessions?.insert(key ?? 0, now: WallClock.seconds)
         }
         self.isSecure = request.client.isSecure
         self.domain = table.hasDomain ? table.domain(for: request) : []
