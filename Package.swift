@@ -236,7 +236,7 @@ let package = Package(
                 [
                     "ApusConfiguration", "Balancing", "Base", "CLinux", "EventLoops", "HTTPWire", "TestSupport",
                 ],
-                and: nio + nioEmbedded
+                and: nio + nioEmbedded + tls
             )
         ),
         .testTarget(

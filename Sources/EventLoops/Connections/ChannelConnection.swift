@@ -210,6 +210,10 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         if let event = event as? ChannelEvent {
             if event == .inputClosed { self.tell(.inputEnded) }
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent {
+            // Nothing answers a client's last message of TLS 1.3. With Nagle's algorithm on, its request would wait 40 ms for that.
+            if let socket = (context.channel as? SocketChannel)?.connection.socket, socket >= 0 {
+                StreamSocket.delayAcknowledgements(of: socket, false)
+            }
             self.tell(.secured(agreed))
         } else {
             self.tell(.other(event))

@@ -3,6 +3,7 @@ import Balancing
 import Base
 import Glibc
 import NIOCore
+import NIOTLS
 import TestSupport
 import Testing
 
@@ -136,6 +137,28 @@ import Testing
         try await loop.shutdownGracefully()
     }
 
+    private static func acknowledgesAtOnce(_ socket: CInt) -> Bool {
+        var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
+        return getsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length) == 0 && value == 1
+    }
+
+    @Test func the_end_of_a_tls_handshake_is_acknowledged_at_once() async throws {
+        let loop = try SocketLoop.start()
+        let isQuick = try await loop.submit {
+            let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
+            StreamSocket.delayAcknowledgements(of: descriptor, true)
+            var isQuick = [Self.acknowledgesAtOnce(descriptor)]
+            SocketConnection(descriptor, of: nil, on: loop).serve { channel in
+                _ = try Connection.behind(channel.pipeline.syncOperations, tls: nil, on: loop)
+                channel.pipeline.fireUserInboundEventTriggered(TLSUserEvent.handshakeCompleted(negotiatedProtocol: nil))
+                isQuick.append(Self.acknowledgesAtOnce(descriptor))
+            }
+            return isQuick
+        }.get()
+        #expect(isQuick == [false, true])
+        try await loop.shutdownGracefully()
+    }
+
     @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
@@ -157,12 +180,7 @@ import Testing
         }.get()
         #expect(send(peer, "head", 4, 0) == 4)
         #expect(await events.next() == .received("head"))
-        let isQuick = try await loop.submit {
-            var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
-            getsockopt(notes.connection?.socket ?? -1, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length)
-            return value
-        }.get()
-        #expect(isQuick == 1)
+        #expect(try await loop.submit { Self.acknowledgesAtOnce(notes.connection?.socket ?? -1) }.get())
         try await loop.shutdownGracefully()
     }
 
