@@ -7,8 +7,10 @@
 #   --scale    measures a node with 5,000 Ingresses and 20,000 endpoints in place of the checks, and fails from 15 % of a
 #              core or 200 MB on: 5 minutes on a quiet machine
 #
-#   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS            the program to check; default: built from this repository
+#   APUS_KEEP       set it to keep the folder with configurations and logs
+#   APUS_INGRESSES  with --scale, another number of Ingresses
+#   APUS_ONE_HOST   with --scale, 1 gives all Ingresses one host, and a path each
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -14,6 +14,7 @@ import time
 from stage import INGRESSES, SLICES, ApusPod, Checks, ControlPlane, run, until
 
 COUNT = int(os.environ.get("APUS_INGRESSES", 5000))
+HAS_ONE_HOST = os.environ.get("APUS_ONE_HOST") == "1"
 # Of each Ingress's Service.
 ENDPOINTS = 4
 SECONDS = 30
@@ -21,6 +22,11 @@ SECONDS = 30
 SHARE_MAX, MEMORY_MAX = 15, 200
 WORK, APUS, PACKAGING = sys.argv[1], sys.argv[2], pathlib.Path(sys.argv[3])
 expect = Checks()
+
+
+def place(number):
+    """The host and the path of an Ingress."""
+    return ("one.test", f"/app{number}") if HAS_ONE_HOST else (f"app{number}.test", "/")
 
 
 def endpoints(number, generation=0):
@@ -34,7 +40,12 @@ def create(plane, number):
     metadata = {"name": name, "labels": {"kubernetes.io/service-name": name}}
     ports = [{"name": "", "port": 8000}]
     plane.ask("POST", SLICES.format("many"), {"metadata": metadata, "addressType": "IPv4", "ports": ports, "endpoints": endpoints(number)})
-    plane.ingress("many", name, f"{name}.test", [("/", name)])
+    create_ingress(plane, number)
+
+
+def create_ingress(plane, number):
+    host, path = place(number)
+    plane.ingress("many", f"app{number}", host, [(path, f"app{number}")])
 
 
 def measure(pod, change):
@@ -56,6 +67,33 @@ def compare(pod, what, change):
     expect(f"  and at most {memory:.0f} MB", memory < MEMORY_MAX, f"the goal is less than {MEMORY_MAX} MB")
 
 
+def change_ingresses(plane, pod):
+    redirect = "https://new.test"
+    annotated = {"metadata": {"annotations": {"nginx.ingress.kubernetes.io/permanent-redirect": redirect}}}
+
+    def patch(number):
+        plane.ask("PATCH", f"{INGRESSES.format('many')}/app{number % COUNT}", annotated)
+
+    def expect_in_force(what, number):
+        begin = time.monotonic()
+        is_applied = until(lambda: pod.get(*place(number % COUNT)).fields.get("location", "").rstrip("/") == redirect)
+        expect(f"{what} is in force after {time.monotonic() - begin:.2f} s", is_applied)
+
+    def replace(number):
+        """Deletes an Ingress, and makes it again half a second later."""
+        chosen = COUNT // 2 + number // 10 * 5 + number % 5
+        if number % 10 < 5:
+            plane.ask("DELETE", f"{INGRESSES.format('many')}/app{chosen}")
+        else:
+            create_ingress(plane, chosen)
+
+    compare(pod, "ten changes of Ingresses a second", patch)
+    expect_in_force("the last one", 10 * SECONDS - 1)
+    compare(pod, "five Ingresses go and five come a second", replace)
+    patch(COUNT - 1)
+    expect_in_force("a single change", COUNT - 1)
+
+
 def main():
     plane = ControlPlane(WORK)
     run("kubectl", "apply", "--filename", PACKAGING / "kubernetes/ingress.yaml")
@@ -69,42 +107,19 @@ def main():
         pod.start()
     is_ready = until(lambda: all(pod.is_ready() for pod in pods), 120)
     expect(f"two nodes with {COUNT} Ingresses and {COUNT * ENDPOINTS} endpoints are ready in {time.monotonic() - begin:.1f} s", is_ready)
-    # Pools are looked at often in their first seconds.
-    time.sleep(12)
+    # A pool needs more once it has had a request.
+    for number in range(COUNT):
+        with socket.create_connection((pods[0].address, 8080)) as client:
+            client.sendall("GET {1} HTTP/1.1\r\nHost: {0}\r\n\r\n".format(*place(number)).encode())
+        time.sleep(0.002)
+    # Pools are looked at often in the seconds after their requests.
+    time.sleep(20)
     compare(pods[0], "no change", lambda number: None)
     compare(
         pods[0], "ten changes of endpoints a second",
         lambda number: plane.ask("PATCH", f"{SLICES.format('many')}/app{number % COUNT}", {"endpoints": endpoints(number, 1)}),
     )  # fmt: skip
-    annotated = {"metadata": {"annotations": {"nginx.ingress.kubernetes.io/permanent-redirect": "https://new.test"}}}
-    compare(
-        pods[0], "ten changes of Ingresses a second",
-        lambda number: plane.ask("PATCH", f"{INGRESSES.format('many')}/app{number % COUNT}", annotated),
-    )  # fmt: skip
-    begin, last = time.monotonic(), f"app{(10 * SECONDS - 1) % COUNT}.test"
-    is_applied = until(lambda: pods[0].get(last).status == 301)
-    expect(f"the last one is in force after {time.monotonic() - begin:.1f} s", is_applied)
-
-    def replace(number):
-        """Deletes an Ingress, and makes it again half a second later."""
-        name = f"app{COUNT // 2 + number // 10 * 5 + number % 5}"
-        if number % 10 < 5:
-            plane.ask("DELETE", f"{INGRESSES.format('many')}/{name}")
-        else:
-            plane.ingress("many", name, f"{name}.test", [("/", name)])
-
-    compare(pods[0], "five Ingresses go and five come a second", replace)
-    begin = time.monotonic()
-    plane.ask("PATCH", f"{INGRESSES.format('many')}/app{COUNT - 1}", annotated)
-    is_applied = until(lambda: pods[0].get(f"app{COUNT - 1}.test").status == 301)
-    expect(f"a single change is in force after {time.monotonic() - begin:.2f} s", is_applied)
-    # A pool needs more once it has had a request. No goal is set for that.
-    for number in range(COUNT):
-        with socket.create_connection((pods[0].address, 8080)) as client:
-            client.sendall(f"GET / HTTP/1.1\r\nHost: app{number}.test\r\n\r\n".encode())
-        time.sleep(0.002)
-    time.sleep(15)
-    print("figure  after a request to each Ingress: {:.1f} % of a core, and at most {:.0f} MB".format(*measure(pods[0], lambda number: None)))
+    change_ingresses(plane, pods[0])
     expect.end()
 
 
