@@ -119,9 +119,10 @@ import Testing
         #expect(try add("shop/canary", ["canary": "true"], path: "/a3") == ["shop/a3"])
         #expect(try add("shop/asking", ["auth-url": "http://$host/login/check"], path: "/own") == [])
         #expect(try add("shop/login", path: "/login") == ["shop/asking"])
+        #expect(try add("shop/shorter", path: "/log") == [])
         book.remove(try #require(all["shop/a0"]))
         #expect(book.settle() == ["shop/a1"])
-        #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 22)
+        #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 23)
     }
 
     @Test("hundreds of routes of one host have the order and the owners of a few, however they came")

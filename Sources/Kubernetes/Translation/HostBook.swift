@@ -64,8 +64,13 @@ struct HostBook: Sendable {
     /// Keys of the Ingresses to which one matters by its paths: its canaries, those whose canary it is, and those that ask it.
     func neighbours(of served: ServedIngress) -> [String] {
         Self.places(of: served).flatMap { place in
-            let asking = (askers[place.host] ?? [:]).filter { $0.key.hasPrefix(place.path) }.flatMap(\.value)
-            return ((served.isCanary ? mains[place] : canaries[place]) ?? []).map(\.key) + asking
+            let asking = (askers[place.host] ?? [:]).filter { target, _ in
+                guard target.hasPrefix(place.path) else { return false }
+                // Where a longer path of its namespace takes the URL, this one does not matter.
+                let longest = longestPath(for: Place(host: place.host, path: target), in: served.namespace)
+                return longest?.path.text.count ?? 0 <= place.path.count
+            }
+            return ((served.isCanary ? mains[place] : canaries[place]) ?? []).map(\.key) + asking.flatMap(\.value)
         }
     }
 
@@ -173,20 +178,27 @@ struct HostBook: Sendable {
         return nil
     }
 
-    /// The Service that an Ingress has for a URL, where `served` may use that and gets there by the same path.
-    private func service(at url: Place, for served: ServedIngress) -> ServicePort? {
-        guard let owner = hosts[url.host]?.summary.owner, url.path.utf8.count <= Self.targetMax else { return nil }
-        // Whoever else has a path of that host must not decide who gets in.
-        let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
+    /// The longest path of a namespace that a URL begins with.
+    private func longestPath(for url: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
+    {
+        guard url.path.utf8.count <= Self.targetMax else { return nil }
         for end in url.path.indices.reversed() {
-            let place = Place(host: url.host, path: String(url.path[...end]))
-            guard let (other, path) = self.path(at: place, in: namespace) else { continue }
-            guard other.key != served.key, other.passesRequestsUnchanged, let service = path.backend.service else {
-                break
+            if let found = path(at: Place(host: url.host, path: String(url.path[...end])), in: namespace) {
+                return found
             }
-            return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
         }
         return nil
+    }
+
+    /// The Service that an Ingress has for a URL, where `served` may use that and gets there by the same path.
+    private func service(at url: Place, for served: ServedIngress) -> ServicePort? {
+        guard let owner = hosts[url.host]?.summary.owner else { return nil }
+        // Whoever else has a path of that host must not decide who gets in.
+        let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
+        guard let (other, path) = longestPath(for: url, in: namespace), other.key != served.key,
+            other.passesRequestsUnchanged, let service = path.backend.service
+        else { return nil }
+        return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
     }
 }
 
