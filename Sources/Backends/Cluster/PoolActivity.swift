@@ -62,8 +62,8 @@ struct ReportedPool {
         self.rate = report.arrivalRate.map { rate in
             .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
         }
-        // Spread by the key, so that not all are read in one turn.
         let interval = wasQuiet && supervisor.isDormant ? Self.dormantInterval : Self.quietInterval
+        // Spread by the key, so that not all are read in one turn.
         self.dueAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasWorkElsewhere

@@ -5,7 +5,7 @@ import Gossip
 ///
 /// Picks, checks and the cluster's counts refer to a backend by its index in this list.
 package final class PoolRoster: Sendable {
-    /// Up to so many keys are searched, which is quicker than a table and saves its memory.
+    /// A list of up to so many backends is searched key by key, which saves the memory of a table.
     private static let searchedMax = 8
 
     /// The backends as configured, or as the source outside of the configuration that keeps the list has them.

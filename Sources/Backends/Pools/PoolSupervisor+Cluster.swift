@@ -76,6 +76,7 @@ extension PoolSupervisor {
 
     /// A member has reported what it has in flight.
     func receive(_ report: WaterFilling.Report, from member: String, at time: Duration) {
+        // Thousands of dormant pools get an empty report every two seconds, and only the first one changes anything.
         if self.isDormant, report.counts.isEmpty, !report.hasWork, self.othersInFlight[member] != nil { return }
         var counts = self.othersInFlight[member] ?? self.backends.map { _ in 0 }
         for count in report.counts where counts.indices.contains(count.backend) {

@@ -3,6 +3,7 @@ import Base
 
 /// Knows which Ingresses have which host and path, and so what each has to know of the others, and whom a change of one concerns.
 struct HostBook: Sendable {
+    /// A host, and the text of a path or the path and query of a URL.
     private struct Place: Hashable {
         let host: String
         let path: String
