@@ -39,7 +39,12 @@ write_site() {
     mkdir -p "$SITE/pools"
     echo "/word $1" >"$SITE/words.map"
     echo "<p>lost by $1" >"$SITE/lost.html"
-    echo "pools: {web: {backends: [\"127.0.0.1:$BACKEND\"]}, dead: {passive_health: off, backends: [\"127.0.0.1:$DEAD\"]}}" >"$SITE/pools/all.yaml"
+    # With retries, requests would wait for the dead backend, and wrk would send too few others to be judged by their failures.
+    cat >"$SITE/pools/all.yaml" <<YAML
+pools:
+  web: {backends: ["127.0.0.1:$BACKEND"]}
+  dead: {passive_health: off, retries: off, backends: ["127.0.0.1:$DEAD"]}
+YAML
     cat >"$SITE/site.yaml" <<YAML
 include: [pools/*.yaml]
 maps: {words: {key: "\${path}", exact: words.map}}
