@@ -19,6 +19,8 @@ trap 'exit 130' INT TERM
 start() {
     local name=$1
     shift
+    # The child empties the log only when it gets to run. Until then the caller would read the lines of an earlier command.
+    : >"$WORK/$name.log"
     setsid "$@" >"$WORK/$name.log" 2>&1 </dev/null &
     STARTED=$!
     GROUPS_STARTED+=("$STARTED")
