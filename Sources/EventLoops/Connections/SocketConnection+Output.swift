@@ -14,6 +14,8 @@ extension SocketConnection {
         var ending = Ending.none
         /// Whether nothing can be sent any more.
         var isOver = false
+        /// Whether the last packet of the handshake still waits for bytes, as it does after ``StreamSocket/connect(to:)``.
+        var owesAcknowledgement = false
     }
 
     /// What follows all written bytes.
@@ -35,6 +37,8 @@ extension SocketConnection {
             self.flush()
             return
         }
+        guard bytes.readableBytes > 0 else { return }
+        self.output.owesAcknowledgement = false
         let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
         let sent = bytes.withUnsafeReadableBytes { Glibc.send(self.socket, $0.baseAddress, $0.count, flags) }
         guard sent < bytes.readableBytes else { return }
@@ -78,6 +82,7 @@ extension SocketConnection {
         // With MSG_MORE the last bytes are sent together with the end, which follows immediately.
         let flags = self.output.ending == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
+            self.output.owesAcknowledgement = false
             switch self.output.queue.send(to: self.socket, flags: flags) {
             case .all, .failure(EINTR): break
             case .part, .failure(EAGAIN):

@@ -67,6 +67,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         if case .unixDomainSocket = address { self.input.mayReadLess = true }
         self.isConnecting = true
         self.input.delaysAcknowledgement = true
+        self.output.owesAcknowledgement = true
         self.output.isRoomWatched = true
         self.watch()
     }
@@ -101,6 +102,15 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         return self.socket >= 0
     }
 
+    /// Sends the last packet of the handshake without bytes, since the other end would wait 200 ms; it may be the one to speak first.
+    ///
+    /// `mayWait`: Whether that waits for the end of this turn, in which the user may still read the first bytes from its client.
+    private func endHandshake(mayWait: Bool) {
+        guard !mayWait else { return self.loop.continueSoon(self) }
+        self.output.owesAcknowledgement = false
+        StreamSocket.delayAcknowledgements(of: self.socket, false)
+    }
+
     // MARK: Events
 
     package override func becameReady(_ events: SocketEvents, now: UInt64) {
@@ -110,8 +120,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         let wasConnecting = self.isConnecting
         if wasConnecting, !self.isConnected(events) { return }
         if events.contains(.writable) { self.roomCame() }
-        // Where there were no bytes to end the handshake with, the other end would wait 200 ms; it may be the one to speak first.
-        if wasConnecting, self.socket >= 0 { StreamSocket.delayAcknowledgements(of: self.socket, false) }
+        if self.output.owesAcknowledgement, self.socket >= 0 { self.endHandshake(mayWait: wasConnecting) }
         self.readOn()
         if self.hasError, !self.input.isAwaited || self.input.isOver { self.findError() }
         if !self.untold.isEmpty { self.tell() }

@@ -32,6 +32,8 @@ final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
     }
 
     var connection: SocketConnection?
+    /// Called once, when the connection is open.
+    var whenConnected: (() -> Void)?
 
     private func note(_ event: Event) {
         precondition(!self.isCalling, "a function of the connection called its user")
@@ -46,7 +48,11 @@ final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
         self.isCalling = false
     }
 
-    func connected() { self.note(.connected) }
+    func connected() {
+        self.note(.connected)
+        self.whenConnected.take()?()
+    }
+
     func received(_ bytes: ByteBuffer) { self.note(.received(String(buffer: bytes))) }
     func inputEnded() { self.note(.inputEnded) }
     func becameWritable() { self.note(.becameWritable) }

@@ -3,7 +3,6 @@ import Balancing
 import Base
 import Glibc
 import NIOCore
-import NIOTLS
 import TestSupport
 import Testing
 
@@ -134,53 +133,6 @@ import Testing
         var events: [ConnectionNotes.Event] = []
         for await event in notes.events { events.append(event) }
         #expect(events == [.ended(ECONNREFUSED)])
-        try await loop.shutdownGracefully()
-    }
-
-    private static func acknowledgesAtOnce(_ socket: CInt) -> Bool {
-        var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
-        return getsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length) == 0 && value == 1
-    }
-
-    @Test func the_end_of_a_tls_handshake_is_acknowledged_at_once() async throws {
-        let loop = try SocketLoop.start()
-        let isQuick = try await loop.submit {
-            let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
-            StreamSocket.delayAcknowledgements(of: descriptor, true)
-            var isQuick = [Self.acknowledgesAtOnce(descriptor)]
-            SocketConnection(descriptor, of: nil, on: loop).serve { channel in
-                _ = try Connection.behind(channel.pipeline.syncOperations, tls: nil, on: loop)
-                channel.pipeline.fireUserInboundEventTriggered(TLSUserEvent.handshakeCompleted(negotiatedProtocol: nil))
-                isQuick.append(Self.acknowledgesAtOnce(descriptor))
-            }
-            return isQuick
-        }.get()
-        #expect(isQuick == [false, true])
-        try await loop.shutdownGracefully()
-    }
-
-    @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
-        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        defer { listener.close() }
-        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
-        try await loop.submit {
-            notes.connection = SocketConnection(to: listener.localAddress, on: loop)
-            notes.connection?.user = notes
-        }.get()
-        var events = notes.events.makeAsyncIterator()
-        #expect(await events.next() == .connected)
-        var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
-        #expect(poll(&waiting, 1, 60_000) == 1)
-        let peer = try #require(try StreamSocket.accept(from: listener.descriptor)).socket
-        defer { close(peer) }
-        // As the kernel does when bytes are sent soon after the handshake.
-        try await loop.submit {
-            StreamSocket.delayAcknowledgements(of: notes.connection?.socket ?? -1, true)
-            notes.connection?.read()
-        }.get()
-        #expect(send(peer, "head", 4, 0) == 4)
-        #expect(await events.next() == .received("head"))
-        #expect(try await loop.submit { Self.acknowledgesAtOnce(notes.connection?.socket ?? -1) }.get())
         try await loop.shutdownGracefully()
     }
 

@@ -1,0 +1,94 @@
+import ApusConfiguration
+import Glibc
+import NIOCore
+import NIOTLS
+import Testing
+
+@testable import EventLoops
+
+/// When the kernel acknowledges what has come on a connection.
+@Suite(.timeLimit(.minutes(3))) struct AcknowledgementTests {
+    private static func acknowledgesAtOnce(_ socket: CInt) -> Bool {
+        var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
+        return getsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length) == 0 && value == 1
+    }
+
+    @Test func the_end_of_a_tls_handshake_is_acknowledged_at_once() async throws {
+        let loop = try SocketLoop.start()
+        let isQuick = try await loop.submit {
+            let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
+            StreamSocket.delayAcknowledgements(of: descriptor, true)
+            var isQuick = [Self.acknowledgesAtOnce(descriptor)]
+            SocketConnection(descriptor, of: nil, on: loop).serve { channel in
+                _ = try Connection.behind(channel.pipeline.syncOperations, tls: nil, on: loop)
+                channel.pipeline.fireUserInboundEventTriggered(TLSUserEvent.handshakeCompleted(negotiatedProtocol: nil))
+                isQuick.append(Self.acknowledgesAtOnce(descriptor))
+            }
+            return isQuick
+        }.get()
+        #expect(isQuick == [false, true])
+        try await loop.shutdownGracefully()
+    }
+
+    @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
+        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
+        defer { listener.close() }
+        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        try await loop.submit {
+            notes.connection = SocketConnection(to: listener.localAddress, on: loop)
+            notes.connection?.user = notes
+        }.get()
+        var events = notes.events.makeAsyncIterator()
+        #expect(await events.next() == .connected)
+        var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
+        #expect(poll(&waiting, 1, 60_000) == 1)
+        let peer = try #require(try StreamSocket.accept(from: listener.descriptor)).socket
+        defer { close(peer) }
+        // As the kernel does when bytes are sent soon after the handshake.
+        try await loop.submit {
+            StreamSocket.delayAcknowledgements(of: notes.connection?.socket ?? -1, true)
+            notes.connection?.read()
+        }.get()
+        #expect(send(peer, "head", 4, 0) == 4)
+        #expect(await events.next() == .received("head"))
+        #expect(try await loop.submit { Self.acknowledgesAtOnce(notes.connection?.socket ?? -1) }.get())
+        try await loop.shutdownGracefully()
+    }
+
+    /// Sends bytes on a connection when its event loop calls it, as the client of a TCP listener does.
+    private final class Client: SocketSource {
+        var backend: SocketConnection?
+
+        override func becameReady(_ events: SocketEvents, now: UInt64) {
+            self.backend?.send(ByteBuffer(string: "hello"))
+        }
+    }
+
+    /// The packets that a socket has sent: `tcpi_segs_out`, which Glibc's `tcp_info` lacks.
+    private static func packets(of socket: CInt) -> UInt32 {
+        var info = [UInt32](repeating: 0, count: 35)
+        var length = socklen_t(4 * info.count)
+        #expect(getsockopt(socket, CInt(IPPROTO_TCP), TCP_INFO, &info, &length) == 0)
+        return info[34]
+    }
+
+    @Test(arguments: [true, false])
+    func a_handshake_ends_in_its_turn_with_one_packet(clientSpeaks: Bool) async throws {
+        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
+        defer { listener.close() }
+        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        let packets = loop.makePromise(of: UInt32.self)
+        try await loop.submit {
+            let (connection, client) = (SocketConnection(to: listener.localAddress, on: loop), Client())
+            if clientSpeaks { client.backend = connection }
+            connection.user = notes
+            notes.whenConnected = {
+                loop.continueSoon(client)
+                loop.execute { packets.succeed(Self.packets(of: connection.socket)) }
+            }
+        }.get()
+        // The first one is the SYN.
+        #expect(try await packets.futureResult.get() == 2)
+        try await loop.shutdownGracefully()
+    }
+}
