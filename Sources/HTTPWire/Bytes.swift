@@ -29,6 +29,12 @@ func asciiWord(_ text: StaticString) -> UInt64 {
     return UInt64(littleEndian: UnsafeRawPointer(text.utf8Start).loadUnaligned(as: UInt64.self))
 }
 
+extension UnsafeRawBufferPointer {
+    /// The bytes of a string literal.
+    @inlinable
+    package init(_ text: StaticString) { self.init(start: text.utf8Start, count: text.utf8CodeUnitCount) }
+}
+
 extension UnsafeRawPointer {
     /// The byte at an offset.
     @inline(__always)
@@ -86,7 +92,7 @@ package enum ASCII {
 
     /// Whether `text` equals `lowercase`, a literal in lower case.
     static func equals(_ text: UnsafeRawBufferPointer, _ lowercase: StaticString) -> Bool {
-        equals(text, lowercase: UnsafeRawBufferPointer(start: lowercase.utf8Start, count: lowercase.utf8CodeUnitCount))
+        equals(text, lowercase: UnsafeRawBufferPointer(lowercase))
     }
 
     /// Whether both texts are equal but for the case of letters.

@@ -85,7 +85,7 @@ package final class HeadParser {
 
     /// Whether the last head has a field of this name, given in lower case.
     package func hasField(named name: StaticString, in bytes: UnsafeRawBufferPointer) -> Bool {
-        firstField(named: UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount), in: bytes)
+        firstField(named: UnsafeRawBufferPointer(name), in: bytes)
             != nil
     }
 
@@ -93,7 +93,7 @@ package final class HeadParser {
     ///
     /// `name`: In lower case.
     package func list(of name: StaticString, in bytes: UnsafeRawBufferPointer) -> [UInt8] {
-        let name = UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
+        let name = UnsafeRawBufferPointer(name)
         var list: [UInt8] = []
         var next = firstField(named: name, in: bytes)
         while let index = next {

@@ -40,7 +40,7 @@ package enum ShownURL {
             let value = reader.value(depth: depth)
             guard !value.isEmpty, name != .code || value.count >= self.codeLength || hasState else { continue }
             write(UnsafeRawBufferPointer(rebasing: text[written..<value.lowerBound]))
-            write(UnsafeRawBufferPointer(start: self.mark.utf8Start, count: self.mark.utf8CodeUnitCount))
+            write(UnsafeRawBufferPointer(self.mark))
             written = value.upperBound
             reader.position = written
         }

@@ -81,7 +81,7 @@ enum TrailerField {
     /// Whether a name begins with `X-Forwarded-`, an underscore being as good as a hyphen.
     private static func isXForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
         let text: StaticString = "x-forwarded-"
-        let prefix = UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount)
+        let prefix = UnsafeRawBufferPointer(text)
         guard name.count > prefix.count else { return false }
         for (index, byte) in prefix.enumerated() {
             let octet = name[index] == UInt8(ascii: "_") ? UInt8(ascii: "-") : ASCII.lowered(name[index])

@@ -66,7 +66,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
 
     /// The most exact range that covers a type decides (RFC 9110 section 12.5.1).
     private static func rank(of type: StaticString, in ranges: [QualityList.Member]) -> Rank {
-        let type = UnsafeRawBufferPointer(start: type.utf8Start, count: type.utf8CodeUnitCount)
+        let type = UnsafeRawBufferPointer(type)
         var rank = Rank()
         for (place, range) in ranges.enumerated() {
             let precision: Int

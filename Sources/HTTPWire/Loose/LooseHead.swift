@@ -127,7 +127,7 @@ private struct StatusLine {
     /// Whether bytes are the beginning of such a line, or of an empty one before it, as far as they go.
     static func mayBegin(with bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
         if bytes.count == 1, bytes.first == Octet.carriageReturn { return true }
-        return zip(bytes, UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)).allSatisfy(==)
+        return zip(bytes, UnsafeRawBufferPointer(name)).allSatisfy(==)
     }
 }
 

@@ -16,9 +16,6 @@ extension KnownField {
 }
 
 extension UnsafeRawBufferPointer {
-    /// The bytes of a string literal.
-    init(_ text: StaticString) { self.init(start: text.utf8Start, count: text.utf8CodeUnitCount) }
-
     /// Whether the bytes are those of a text, letter by letter.
     @inline(__always)
     func equals(_ text: StaticString) -> Bool {

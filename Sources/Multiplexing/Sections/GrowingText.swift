@@ -37,7 +37,7 @@ struct GrowingText: ~Copyable {
     }
 
     mutating func append(_ text: StaticString) {
-        self.append(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+        self.append(UnsafeRawBufferPointer(text))
     }
 
     /// Appends text that is made at run time; without the label, literals would be taken for such text.

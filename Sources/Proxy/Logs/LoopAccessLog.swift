@@ -309,7 +309,7 @@ final class LoopAccessLog: @unchecked Sendable {
 extension RequestView {
     /// The value of a request's field as it was sent; `name` is in lower case.
     func field(_ name: StaticString) -> UnsafeRawBufferPointer? {
-        let lowercase = UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
+        let lowercase = UnsafeRawBufferPointer(name)
         return self.parser.firstField(named: lowercase, in: self.bytes).map {
             self.parser.field($0).value.slice(of: self.bytes)
         }

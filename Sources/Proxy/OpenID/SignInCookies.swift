@@ -54,7 +54,7 @@ struct SignInCookies: Sendable {
 
     private static func isOwn(_ pair: CookiePairs.Pair) -> Bool {
         pair.text.starts(
-            with: UnsafeRawBufferPointer(start: self.prefix.utf8Start, count: self.prefix.utf8CodeUnitCount)
+            with: UnsafeRawBufferPointer(self.prefix)
         )
     }
 
@@ -102,7 +102,7 @@ struct SignInCookies: Sendable {
             length += bytes.count
         }
         func add(_ text: StaticString) {
-            add(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+            add(UnsafeRawBufferPointer(text))
         }
         for index in 0..<parser.fieldCount {
             let field = parser.field(index)

@@ -89,11 +89,11 @@ enum FormScanner {
     static func isForm(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer) -> Bool {
         let name: StaticString = "content-type"
         let type: StaticString = "application/x-www-form-urlencoded"
-        let lower = UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount)
+        let lower = UnsafeRawBufferPointer(name)
         guard let value = RequestValues.header(lower, parser: parser, bytes: bytes) else { return false }
         var end = value.firstIndex(of: UInt8(ascii: ";")) ?? value.count
         while end > 0, value[end - 1] == 0x20 || value[end - 1] == 0x09 { end -= 1 }
-        let wanted = UnsafeRawBufferPointer(start: type.utf8Start, count: type.utf8CodeUnitCount)
+        let wanted = UnsafeRawBufferPointer(type)
         return ASCII.equals(UnsafeRawBufferPointer(rebasing: value[..<end]), lowercase: wanted)
     }
 }

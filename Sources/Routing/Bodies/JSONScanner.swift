@@ -1,3 +1,5 @@
+import HTTPWire
+
 /// Reads a JSON document (RFC 8259) once for all pointers of a tree, strictly and without building anything else.
 ///
 /// The whole document is checked, so that no two readers can disagree on where it ends; names that occur twice on the
@@ -160,7 +162,7 @@ struct JSONScanner {
 
     private mutating func literal() -> Bool {
         for word in ["true", "false", "null"] as [StaticString] {
-            let text = UnsafeRawBufferPointer(start: word.utf8Start, count: word.utf8CodeUnitCount)
+            let text = UnsafeRawBufferPointer(word)
             if self.bytes[self.position...].starts(with: text) {
                 self.position += text.count
                 return true

@@ -62,10 +62,6 @@ enum RequestWriter {
         }
     }
 
-    private static func raw(_ text: StaticString) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount)
-    }
-
     /// Calls a closure with the changes that the parsed request's head gets on its way to a backend.
     private static func withRewrite(
         _ exchange: Exchange,
@@ -82,8 +78,8 @@ enum RequestWriter {
             var rewrite = RequestRewrite(
                 client: connection.client,
                 clientAddress: UnsafeRawBufferPointer(address),
-                via: Self.raw(""),
-                fallbackHost: Self.raw(""),
+                via: UnsafeRawBufferPointer(""),
+                fallbackHost: UnsafeRawBufferPointer(""),
                 closeUpstream: closeUpstream
             )
             rewrite.maxForwards = maxForwards

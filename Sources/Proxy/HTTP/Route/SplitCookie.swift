@@ -22,7 +22,7 @@ enum SplitCookie {
 
     /// Its name, which never goes away.
     static var nameBytes: UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(start: self.name.utf8Start, count: self.name.utf8CodeUnitCount)
+        UnsafeRawBufferPointer(self.name)
     }
 
     /// The fields of an answer by which a client gets its number, and no shared cache hands that to others.
