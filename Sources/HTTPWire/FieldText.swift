@@ -20,9 +20,14 @@ package enum FieldText {
 
     /// The first offset from `start` on whose byte is a CR, else the end of the text.
     package static func lineEnd(in text: UnsafeRawBufferPointer, from start: Int) -> Int {
+        self.first(Octet.carriageReturn, in: text, from: start)
+    }
+
+    /// The first offset from `start` on whose byte is this control character, else the end of the text.
+    static func first(_ control: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
         guard let base = text.baseAddress else { return text.count }
         var position = base.firstControl(from: start, to: text.count)
-        while position < text.count, base[octet: position] != Octet.carriageReturn {
+        while position < text.count, base[octet: position] != control {
             position = base.firstControl(from: position &+ 1, to: text.count)
         }
         return position

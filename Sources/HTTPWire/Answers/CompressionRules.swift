@@ -55,17 +55,19 @@ package struct CompressionRules: Sendable {
         else { return .leave }
         if let coding { return .encode(fields.head(in: coding, of: head, hasBody: hasBody)) }
         // Other clients get the answer compressed, which caches have to know.
-        return fields.varies ? .leave : .mark(EncodedFields.adding("Vary: Accept-Encoding\r\n", to: head[...]))
+        return fields.varies ? .leave : .mark(fields.marked(head))
     }
 
     /// Whether answers of a type are compressed; parameters make no difference.
     func covers(_ value: UnsafeRawBufferPointer) -> Bool {
         let type = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
-            .map(ASCII.lowered)
+        func has(_ text: [UInt8], at offset: Int) -> Bool {
+            let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
+            return text.withUnsafeBytes { ASCII.equals(part, lowercase: $0) }
+        }
         return self.types.contains { start, end in
-            guard let end else { return type == start }
-            return type.count >= start.count + end.count && type.starts(with: start)
-                && type.suffix(end.count).elementsEqual(end)
+            guard let end else { return type.count == start.count && has(start, at: 0) }
+            return type.count >= start.count + end.count && has(start, at: 0) && has(end, at: type.count - end.count)
         }
     }
 
@@ -91,6 +93,7 @@ private struct EncodedFields {
     var isFixed = false
     /// Whether Vary says already that the answer depends on Accept-Encoding.
     var varies = false
+    private var isChunked = false
     /// Lines that are wrong for a compressed answer, or written anew.
     private var dropped: [Range<Int>] = []
     private var tag: UnsafeRawBufferPointer?
@@ -106,6 +109,7 @@ private struct EncodedFields {
                 self.dropped.append(line.range)
             case UInt8(ascii: "v") where line.isNamed("vary"):
                 self.varies = self.varies || Self.list(line.value, has: ["accept-encoding", "*"])
+            case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
             // Trailers would be lost with the body's framing; digests are those of the uncompressed bytes.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
                 UInt8(ascii: "r") where line.isNamed("repr-digest"):
@@ -136,29 +140,43 @@ private struct EncodedFields {
 
     /// The head with the fields of the compressed answer.
     func head(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
-        var lines = "Content-Encoding: \(coding.name)\r\n"
-        let isChunked = FieldLines(head).contains { $0.isNamed("transfer-encoding") }
-        if hasBody, !isChunked { lines += "Transfer-Encoding: chunked\r\n" }
-        if !self.varies { lines += "Vary: Accept-Encoding\r\n" }
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + 100)
+        output.reserveCapacity(head.count + Self.addedMax)
         var copied = 0
         for range in self.dropped {
-            output += head[copied..<range.lowerBound]
+            output += UnsafeRawBufferPointer(rebasing: head[copied..<range.lowerBound])
             copied = range.upperBound
         }
         if let tag = self.tag {
             // A weak tag may stand for both.
-            output += Array("ETag: ".utf8)
-            output += tag.first == Octet.quote ? EncodedTag.make(of: tag, in: coding) : Array(tag)
-            output += [Octet.carriageReturn, Octet.lineFeed]
+            output += UnsafeRawBufferPointer("ETag: ")
+            if tag.first == Octet.quote { output += EncodedTag.make(of: tag, in: coding) } else { output += tag }
+            output += UnsafeRawBufferPointer("\r\n")
         }
-        output += head[copied...]
-        return Self.adding(lines, to: output[...])
+        output += UnsafeRawBufferPointer(rebasing: head[copied..<(head.count - 2)])
+        output += UnsafeRawBufferPointer("Content-Encoding: ")
+        output += UnsafeRawBufferPointer(coding.name)
+        output += UnsafeRawBufferPointer("\r\n")
+        if hasBody, !self.isChunked { output += UnsafeRawBufferPointer("Transfer-Encoding: chunked\r\n") }
+        self.end(&output)
+        return output
     }
 
-    /// A head with further lines in front of its empty one.
-    static func adding(_ lines: String, to head: some Collection<UInt8>) -> [UInt8] {
-        head.dropLast(2) + Array(lines.utf8) + [Octet.carriageReturn, Octet.lineFeed]
+    /// The head of an answer that other clients get compressed.
+    func marked(_ head: UnsafeRawBufferPointer) -> [UInt8] {
+        var output: [UInt8] = []
+        output.reserveCapacity(head.count + Self.addedMax)
+        output += UnsafeRawBufferPointer(rebasing: head[..<(head.count - 2)])
+        self.end(&output)
+        return output
     }
+
+    /// Adds Vary where the head needs it, and the empty line.
+    private func end(_ output: inout [UInt8]) {
+        if !self.varies { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
+        output += UnsafeRawBufferPointer("\r\n")
+    }
+
+    /// Bytes by which a head grows at most.
+    private static let addedMax = 100
 }

@@ -21,23 +21,29 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
     /// - Returns: Nil where the client wants none of them, or would rather have the answer as it is.
     package static func preferred(by accept: UnsafeRawBufferPointer, among codings: [Self]) -> Self? {
         guard !accept.isEmpty else { return nil }
-        var qualities: [Self: Int] = [:]
+        var best: (coding: Self, quality: Int)?
+        for coding in codings {
+            let quality = coding.quality(in: accept)
+            if quality > best?.quality ?? 0 { best = (coding, quality) }
+        }
+        return best?.coding
+    }
+
+    /// How much a client wants this coding; 0 where it would rather have the answer as it is.
+    private func quality(in accept: UnsafeRawBufferPointer) -> Int {
+        var named: Int?
         var (others, plain) = (0, 0)
         for member in QualityList(accept) {
-            if let coding = Self.allCases.first(where: { $0.isNamed(member.name) }) {
-                qualities[coding] = max(qualities[coding] ?? 0, member.quality)
-            } else if member.name.elementsEqual([Octet.asterisk]) {
+            if self.isNamed(member.name) {
+                named = max(named ?? 0, member.quality)
+            } else if ASCII.equals(member.name, "*") {
                 others = member.quality
             } else if ASCII.equals(member.name, "identity") {
                 plain = member.quality
             }
         }
-        var best: (coding: Self, quality: Int)?
-        for coding in codings {
-            let quality = qualities[coding] ?? others
-            if quality > max(best?.quality ?? 0, plain - 1) { best = (coding, quality) }
-        }
-        return best?.coding
+        let quality = named ?? others
+        return quality < plain ? 0 : quality
     }
 
     private func isNamed(_ name: UnsafeRawBufferPointer) -> Bool {

@@ -17,12 +17,13 @@ package struct FieldLines: Sequence, IteratorProtocol {
     /// The lines of a head that begins with its first line.
     package init(_ head: UnsafeRawBufferPointer) {
         self.head = head
-        self.position = head.firstIndex(of: Octet.lineFeed).map { $0 + 1 } ?? head.count
+        self.position = Swift.min(FieldText.first(Octet.lineFeed, in: head, from: 0) + 1, head.count)
     }
 
     /// The next field; nil at the empty line.
     package mutating func next() -> Line? {
-        guard let end = self.head[self.position...].firstIndex(of: Octet.lineFeed) else { return nil }
+        let end = FieldText.first(Octet.lineFeed, in: self.head, from: self.position)
+        guard end < self.head.count else { return nil }
         let line = self.head[self.position..<end]
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
         let range = self.position..<(end + 1)

@@ -8,26 +8,34 @@ import Routing
 enum Compressing {
     /// Decides whether to compress an answer whose head was just written behind `start`, and adapts that head.
     static func begin(_ exchange: Exchange, _ rules: AnswerRules, _ output: inout ByteBuffer, from start: Int) {
-        guard let compression = rules.compression,
-            let head = output.getSlice(at: start, length: output.writerIndex - start)
-        else { return }
-        let isAnswerToHEAD = exchange.method == .head
-        let hasBody = !exchange.answerBody.isComplete
-        func verdict(_ coding: ContentCoding?) -> CompressionRules.Verdict {
-            head.withUnsafeReadableBytes { head in
-                compression.verdict(on: head, coding: coding, hasBody: hasBody, known: self.knownTags(of: exchange))
-            }
+        guard let compression = rules.compression else { return }
+        // Not as a slice of the buffer, which would make the write below copy all of that.
+        let verdict = output.withUnsafeReadableBytes { [offset = start - output.readerIndex] bytes in
+            let head = UnsafeRawBufferPointer(rebasing: bytes[offset...])
+            return self.decide(exchange, head, by: compression, level: rules.compressionLevel)
         }
-        var decision = verdict(hasBody || isAnswerToHEAD ? exchange.coding : nil)
-        if case .encode = decision, hasBody, !self.beginBody(of: exchange, head, level: rules.compressionLevel) {
-            decision = verdict(nil)
-        }
-        switch decision {
+        switch verdict {
         case .leave: break
         case .mark(let changed), .encode(let changed):
             output.moveWriterIndex(to: start)
             output.writeBytes(changed)
         }
+    }
+
+    /// Finds what becomes of an answer, and starts compressing its body where that is wanted.
+    private static func decide(
+        _ exchange: Exchange,
+        _ head: UnsafeRawBufferPointer,
+        by compression: CompressionRules,
+        level: Int
+    ) -> CompressionRules.Verdict {
+        let hasBody = !exchange.answerBody.isComplete
+        func verdict(_ coding: ContentCoding?) -> CompressionRules.Verdict {
+            compression.verdict(on: head, coding: coding, hasBody: hasBody, known: self.knownTags(of: exchange))
+        }
+        let wanted = verdict(hasBody || exchange.method == .head ? exchange.coding : nil)
+        guard case .encode = wanted, hasBody else { return wanted }
+        return self.beginBody(of: exchange, head, level: level) ? wanted : verdict(nil)
     }
 
     /// Gives the backend its own ETags in the place of those that its compressed answers got.
@@ -48,14 +56,14 @@ enum Compressing {
     }
 
     /// Starts compressing the answer's body; false where there are too many encoders.
-    private static func beginBody(of exchange: Exchange, _ head: ByteBuffer, level: Int) -> Bool {
+    private static func beginBody(of exchange: Exchange, _ head: UnsafeRawBufferPointer, level: Int) -> Bool {
         guard let coding = exchange.coding else { return false }
         // An event stream lasts as long as its client stays, and there may be many, so their encoders must hold little memory.
-        let type = head.withUnsafeReadableBytes { FieldLines.list(of: "content-type", in: $0) } ?? []
-        let isSmall = type.starts(with: "text/event-stream".utf8)
+        let type = FieldLines(head).first { $0.isNamed("content-type") }
+        let isSmall = type?.value.starts(with: "text/event-stream".utf8) == true
         let kind = CompressionLane.Kind(coding: coding, level: level, isSmall: isSmall)
         let pool = exchange.pool?.settings.name
-        let key = isSmall ? nil : head.withUnsafeReadableBytes { StoredBodies.key(of: $0, from: pool, kind: kind) }
+        let key = isSmall ? nil : StoredBodies.key(of: head, from: pool, kind: kind)
         let body = CompressedBody(of: exchange, kind, key: key, in: exchange.worker.compression)
         if let body { exchange.useExtras().compressed = body }
         return body != nil
