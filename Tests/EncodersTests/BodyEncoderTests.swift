@@ -73,11 +73,16 @@ struct BodyEncoderTests {
     func whole(coding: ContentCoding, level: Int) throws {
         let encoder = try #require(coding.encoder(level: level, isSmall: level == 6))
         #expect(encoder.coding == coding && encoder.heldBytes < (level == 6 ? 100_000 : 1_200_000))
-        for size in [0, 1, 5_000, 300_000] {
+        // `last`: The bytes that are handed in together with the end.
+        for (size, last) in [
+            (0, 0), (1, 0), (5_000, 0), (5_000, 5_000), (300_000, 0), (300_000, 90_000), (300_000, 300_000),
+        ] {
             let text = Self.text(size)
-            let parts = stride(from: 0, to: size, by: 70_000).map { Array(text[$0..<min(size, $0 + 70_000)]) }
+            let parts = stride(from: 0, to: size - last, by: 70_000).map {
+                Array(text[$0..<min(size - last, $0 + 70_000)])
+            }
             var encoded = parts.flatMap { encode($0, .more, by: encoder) }
-            encoded += encode([], .end, by: encoder)
+            encoded += encode(Array(text.suffix(last)), .end, by: encoder)
             let decoded = decode(encoded, coding)
             #expect(decoded.isWhole && decoded.bytes == text)
             #expect(size < 5_000 || encoded.count < size / 2)

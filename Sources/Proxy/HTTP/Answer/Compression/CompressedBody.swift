@@ -67,18 +67,21 @@ final class CompressedBody {
         guard !self.isWritten else { return }
         if self.isComplete, self.storedRest == nil { self.storedRest = self.repeated?.result(waiting: &self.waiting) }
         guard self.storedRest == nil else { return self.writeStored(to: &output) }
+        var isEnded = false
         while var piece = self.waiting.first {
             let room = self.lane.room(for: self.kind)
             guard room > 0, let part = piece.readSlice(length: min(room, piece.readableBytes)) else {
                 self.lane.enqueue(self)
                 return
             }
-            self.write(part, .more, to: &output)
-            self.lane.spend(part.readableBytes, by: self.kind)
             if piece.readableBytes > 0 { self.waiting[0] = piece } else { self.waiting.removeFirst() }
+            // An encoder that knows its last bytes need not copy them in order to compare later ones with them.
+            isEnded = self.waiting.isEmpty && self.isComplete
+            self.write(part, isEnded ? .end : .more, to: &output)
+            self.lane.spend(part.readableBytes, by: self.kind)
         }
         guard self.isComplete else { return }
-        self.write(ByteBuffer(), .end, to: &output)
+        if !isEnded { self.write(ByteBuffer(), .end, to: &output) }
         self.writeEnd(to: &output)
     }
 
@@ -158,9 +161,11 @@ final class CompressedBody {
     func goOn() {
         // While the client takes no bytes nothing is done; ``clientResumed()`` is called when it does again.
         guard let exchange = self.exchange, exchange.connection.isWritable else { return }
-        let now = exchange.worker.now
-        var output = ByteBuffer()
+        let (worker, now) = (exchange.worker, exchange.worker.now)
+        var output = worker.answerBuffers.take()
         self.work(into: &output)
+        if !self.isWritten { self.flush(into: &output) }
+        worker.answerBuffers.giveBack(output)
         guard !self.isWritten else {
             let upstream = exchange.upstream
             let isClean = exchange.attempt?.tail == nil && !exchange.answerBody.isLoose
@@ -169,7 +174,6 @@ final class CompressedBody {
             upstream?.resumeReading()
             return
         }
-        self.flush(into: &output)
         if output.readableBytes > 0 { exchange.write(output) }
         exchange.connection.flush()
         exchange.arm(now: now)
