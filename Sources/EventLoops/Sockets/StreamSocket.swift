@@ -50,12 +50,22 @@ package enum StreamSocket {
         throw IOError(errnoCode: errno, reason: "accept")
     }
 
-    /// Whether sent segments are unacknowledged, and no acknowledgement of any kind has come for some seconds (tcp(7), TCP_INFO).
+    /// The number of connections that wait in a listening socket; nil for a Unix socket, which does not tell.
+    package static func waitingConnections(in socket: CInt) -> Int? {
+        // The kernel puts it there for a socket that listens.
+        self.state(of: socket).map { Int($0.tcpi_unacked) }
+    }
+
+    /// Whether sent segments are unacknowledged, and no acknowledgement of any kind has come for some seconds.
     static func isUnanswered(_ socket: CInt) -> Bool {
+        self.state(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false
+    }
+
+    /// What the kernel tells of a TCP socket (tcp(7), TCP_INFO); nil for other sockets.
+    private static func state(of socket: CInt) -> tcp_info? {
         var info = tcp_info()
         var length = socklen_t(MemoryLayout<tcp_info>.size)
-        guard getsockopt(socket, CInt(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 else { return false }
-        return info.tcpi_unacked > 0 && info.tcpi_last_ack_recv > 5_000
+        return getsockopt(socket, CInt(IPPROTO_TCP), TCP_INFO, &info, &length) == 0 ? info : nil
     }
 
     /// Enables TCP keep-alive, which checks after hours without data whether the other end still exists.

@@ -75,15 +75,16 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     // MARK: Accepting
 
-    /// One connection is accepted for so many events of an event loop's iteration.
-    ///
-    /// An attempt that finds no connection costs as much as a tenth of a short request. But while others keep the loop busy,
-    /// connections are not to wait for many iterations.
+    /// The most connections that are accepted in one iteration of the event loop, so that the others need not wait long.
+    private static let acceptsMax = 32
+    /// Where it is unknown how many connections wait, one is accepted for so many events of the iteration.
     private static let eventsPerAccept = 8
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.isWatching else { return }
-        self.accept(atMost: max(1, self.loop.eventCount / Self.eventsPerAccept))
+        // Asking is cheaper than an attempt that finds no connection, which costs as much as a tenth of a short request.
+        let waiting = StreamSocket.waitingConnections(in: self.socket.descriptor)
+        self.accept(atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.acceptsMax))
     }
 
     /// Takes connections as long as there are any, and room for them.

@@ -5,7 +5,7 @@ import Testing
 
 @testable import EventLoops
 
-@Suite struct StreamSocketTests {
+@Suite(.timeLimit(.minutes(3))) struct StreamSocketTests {
     /// A socket that is bound to a port of this host.
     private func bound(to host: String) throws -> (socket: CInt, place: SocketAddress) {
         let any = try SocketAddress(ipAddress: host, port: 0)
@@ -30,5 +30,24 @@ import Testing
         let (client, _) = try self.bound(to: host)
         defer { close(client) }
         #expect(!self.isItsOwnEnd(client, to: listener.localAddress))
+    }
+
+    @Test(arguments: ["127.0.0.1", "::1"])
+    func a_listening_socket_tells_how_many_connections_wait(host: String) async throws {
+        let listener = try ListeningSocket.open(.ip(host, port: 0))
+        defer { listener.close() }
+        #expect(StreamSocket.waitingConnections(in: listener.descriptor) == 0)
+        let clients = try (0..<3).map { _ in try self.bound(to: host).socket }
+        defer { for client in clients { close(client) } }
+        for client in clients {
+            #expect(listener.localAddress.withSockAddr { connect(client, $0, socklen_t($1)) } == 0)
+        }
+        // A client's end of a handshake is over a moment before the listener's.
+        while StreamSocket.waitingConnections(in: listener.descriptor) != 3 {
+            try Task.checkCancellation()
+            await Task.yield()
+        }
+        close(try #require(try StreamSocket.accept(from: listener.descriptor)).socket)
+        #expect(StreamSocket.waitingConnections(in: listener.descriptor) == 2)
     }
 }
