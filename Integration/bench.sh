@@ -13,6 +13,7 @@
 #
 #   APUS                the program to measure; default: built from this repository
 #   HAPROXY             the HAProxy to compare with; default: the one that is installed
+#   STREAM_MODULE       the module for TCP and UDP of the first nginx in PATH; default: Debian's
 #   APUS_BENCH_OUTPUT   where results go, as Markdown, JSON and plots, beside those of other cases that are there; default: a
 #                       new folder in .build-bench
 #   ROUNDS              default 3, with --quick 5

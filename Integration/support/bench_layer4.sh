@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Configurations of the benchmark's proxies for TCP and UDP; bench_proxies.sh starts them, bench.sh sources this file.
 
-STREAM_MODULE=/usr/lib/nginx/modules/ngx_stream_module.so
+STREAM_MODULE=${STREAM_MODULE:-/usr/lib/nginx/modules/ngx_stream_module.so}
 # shellcheck source-path=SCRIPTDIR source=datagrams.sh
 source "$SUPPORT/datagrams.sh"
 
