@@ -157,24 +157,29 @@ final class CompressedBody {
     /// The client can take bytes again.
     func clientResumed() { if self.isBusy { self.lane.enqueue(self) } }
 
-    /// Goes on in a later iteration of the event loop; afterwards the exchange may be over.
-    func goOn() {
+    /// Compresses in a later iteration of the event loop; where that returns true, ``send()`` has to follow.
+    func goOn() -> Bool {
         // While the client takes no bytes nothing is done; ``clientResumed()`` is called when it does again.
-        guard let exchange = self.exchange, exchange.connection.isWritable else { return }
-        let (worker, now) = (exchange.worker, exchange.worker.now)
-        var output = worker.answerBuffers.take()
+        guard let exchange = self.exchange, exchange.connection.isWritable else { return false }
+        var output = exchange.worker.answerBuffers.take()
         self.work(into: &output)
-        if !self.isWritten { self.flush(into: &output) }
-        worker.answerBuffers.giveBack(output)
+        self.flush(into: &output)
+        exchange.worker.answerBuffers.giveBack(output)
+        if output.readableBytes > 0 { exchange.write(output) }
+        return true
+    }
+
+    /// Sends what ``goOn()`` has written; afterwards the exchange may be over.
+    func send() {
+        guard let exchange = self.exchange else { return }
+        let now = exchange.worker.now
         guard !self.isWritten else {
             let upstream = exchange.upstream
             let isClean = exchange.attempt?.tail == nil && !exchange.answerBody.isLoose
-            exchange.writeLast(output)
             exchange.finish(nil, isClean: isClean, now: now)
             upstream?.resumeReading()
             return
         }
-        if output.readableBytes > 0 { exchange.write(output) }
         exchange.connection.flush()
         exchange.arm(now: now)
         guard exchange.isClientWritable else { return }

@@ -119,6 +119,7 @@ final class CompressionLane {
         self.spent = 0
         let bodies = self.waiting
         self.waiting = []
+        var written: [CompressedBody] = []
         for (index, body) in bodies.enumerated() {
             guard self.spent < Self.turnMax else {
                 // These bodies go first: they have waited longer than those that were added meanwhile.
@@ -126,8 +127,10 @@ final class CompressionLane {
                 break
             }
             body.isQueued = false
-            body.goOn()
+            if body.goOn() { written.append(body) }
         }
+        // With a compression between two sends, a receiver would go to sleep and have to be woken for each.
+        for body in written { body.send() }
         if !self.waiting.isEmpty { self.expectRound() }
     }
 }
