@@ -107,6 +107,24 @@ import Testing
         }
     }
 
+    @Test func answers_that_share_a_round_reach_their_own_clients() throws {
+        try self.play { stage in
+            let pairs = try (0..<20).map { _ in try self.ask(stage) }
+            let texts = pairs.indices.map { String(repeating: "answer \($0) ", count: 4_000) }
+            for ((_, backend), text) in zip(pairs, texts) {
+                backend.send("\(Self.head)Content-Length: \(text.utf8.count)\r\n\r\n\(text)")
+                _ = backend.deliver()
+            }
+            // More than one round has room for.
+            #expect(stage.worker.exchangeCount > 10)
+            pairs[12].client.close()
+            stage.settle()
+            for (index, text) in texts.enumerated() where index != 12 {
+                #expect(try self.payload(pairs[index].client) == (text, true))
+            }
+        }
+    }
+
     @Test func the_end_of_a_connection_is_the_end_of_its_answer() throws {
         for length in [100, 200_000] {
             try self.play { stage in
