@@ -125,6 +125,22 @@ import Testing
         }
     }
 
+    @Test func small_answers_of_a_round_share_one_encoder() throws {
+        try self.play { stage in
+            // The first one uses up the turn, so that the others wait for the next round.
+            let sizes = [CompressionLane.turnMax] + Array(repeating: 2_000, count: 20)
+            let pairs = try sizes.map { _ in try self.ask(stage) }
+            for ((_, backend), size) in zip(pairs, sizes) {
+                backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
+                _ = backend.deliver()
+            }
+            #expect(stage.worker.exchangeCount >= 20)
+            stage.settle()
+            #expect(try pairs.allSatisfy { try self.payload($0.client).isWhole })
+            #expect(stage.worker.compression.spares.count == 1 && stage.worker.compression.heldBytes == 0)
+        }
+    }
+
     @Test func the_end_of_a_connection_is_the_end_of_its_answer() throws {
         for length in [100, 200_000] {
             try self.play { stage in

@@ -47,7 +47,7 @@ final class CompressedBody {
         self.exchange = nil
         self.waiting = []
         self.repeated?.end(isWhole: self.isWritten)
-        self.lane.release(self.encoder.take(), self.kind)
+        if !self.isWritten { self.lane.release(self.encoder.take(), self.kind) }
     }
 
     /// Whether there is work left, so that the backend has to wait, and the exchange cannot end.
@@ -96,6 +96,8 @@ final class CompressedBody {
     private func writeEnd(to output: inout ByteBuffer) {
         output.writeImmutableBuffer(BodyReader.lastChunk)
         self.isWritten = true
+        // The next answer of this round takes the same encoder, before this one is sent.
+        self.lane.release(self.encoder.take(), self.kind)
     }
 
     /// The backend pauses: flushes all that it has sent to the client.

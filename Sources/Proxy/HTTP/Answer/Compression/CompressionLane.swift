@@ -23,7 +23,7 @@ final class CompressionLane {
     /// Bodies that go on in later iterations, in their order.
     private var waiting: [CompressedBody] = []
     private var isRoundDue = false
-    private var spares: [(kind: Kind, encoder: any BodyEncoder)] = []
+    private(set) var spares: [(kind: Kind, encoder: any BodyEncoder)] = []
     /// Memory of an encoder of each kind that was asked for.
     private var sizes: [Kind: Int] = [:]
     /// Memory of the encoders that answers have, or may take.
@@ -74,7 +74,7 @@ final class CompressionLane {
         return encoder
     }
 
-    /// An answer is over, and another may have its encoder; that is nil where it has taken none.
+    /// An answer is compressed or has ended, and another may have its encoder; that is nil where it has taken none.
     func release(_ encoder: (any BodyEncoder)?, _ kind: Kind) {
         self.heldBytes -= self.sizes[kind] ?? 0
         if let encoder, encoder.begin() { self.keep(encoder, kind) }
