@@ -102,9 +102,10 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         return self.socket >= 0
     }
 
-    /// Sends the last packet of the handshake without bytes, since the other end would wait 200 ms; it may be the one to speak first.
+    /// Sends the handshake's last ACK by itself, since no bytes have carried it.
     ///
-    /// `mayWait`: Whether that waits for the end of this turn, in which the user may still read the first bytes from its client.
+    /// The kernel would hold it back for 200 ms, which delays a backend that speaks first. `mayWait`: Whether to try again at the
+    /// end of this turn instead, since the user may still read the first bytes from its client.
     private func endHandshake(mayWait: Bool) {
         guard !mayWait else { return self.loop.continueSoon(self) }
         self.output.owesAcknowledgement = false

@@ -52,7 +52,7 @@ package enum StreamSocket {
 
     /// The number of connections that wait in a listening socket; nil for a Unix socket, which does not tell.
     package static func waitingConnections(in socket: CInt) -> Int? {
-        // The kernel puts it there for a socket that listens.
+        // For a listening socket, Linux reports the length of the accept queue in this field.
         self.state(of: socket).map { Int($0.tcpi_unacked) }
     }
 

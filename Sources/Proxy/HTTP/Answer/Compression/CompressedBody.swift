@@ -75,7 +75,7 @@ final class CompressedBody {
                 return
             }
             if piece.readableBytes > 0 { self.waiting[0] = piece } else { self.waiting.removeFirst() }
-            // An encoder that knows its last bytes need not copy them in order to compare later ones with them.
+            // An encoder that is told of the end with the last bytes need not copy them into its window.
             isEnded = self.waiting.isEmpty && self.isComplete
             self.write(part, isEnded ? .end : .more, to: &output)
             self.lane.spend(part.readableBytes, by: self.kind)
@@ -159,8 +159,8 @@ final class CompressedBody {
     /// The client can take bytes again.
     func clientResumed() { if self.isBusy { self.lane.enqueue(self) } }
 
-    /// Compresses in a later iteration of the event loop; where that returns true, ``send()`` has to follow.
-    func goOn() -> Bool {
+    /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
+    func resume() -> Bool {
         // While the client takes no bytes nothing is done; ``clientResumed()`` is called when it does again.
         guard let exchange = self.exchange, exchange.connection.isWritable else { return false }
         var output = exchange.worker.answerBuffers.take()
@@ -171,7 +171,7 @@ final class CompressedBody {
         return true
     }
 
-    /// Sends what ``goOn()`` has written; afterwards the exchange may be over.
+    /// Sends what ``resume()`` has written; afterwards the exchange may be over.
     func send() {
         guard let exchange = self.exchange else { return }
         let now = exchange.worker.now

@@ -9,7 +9,7 @@ enum Compressing {
     /// Decides whether to compress an answer whose head was just written behind `start`, and adapts that head.
     static func begin(_ exchange: Exchange, _ rules: AnswerRules, _ output: inout ByteBuffer, from start: Int) {
         guard let compression = rules.compression else { return }
-        // Not as a slice of the buffer, which would make the write below copy all of that.
+        // The head is read in place: while a slice shared the buffer, the write below would copy the whole buffer.
         let verdict = output.withUnsafeReadableBytes { [offset = start - output.readerIndex] bytes in
             let head = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             return self.decide(exchange, head, by: compression, level: rules.compressionLevel)

@@ -127,7 +127,7 @@ final class CompressionLane {
                 break
             }
             body.isQueued = false
-            if body.goOn() { written.append(body) }
+            if body.resume() { written.append(body) }
         }
         // With a compression between two sends, a receiver would go to sleep and have to be woken for each.
         for body in written { body.send() }
