@@ -145,8 +145,7 @@ package struct PathRewrite: Sendable {
         }
         let needsSlash = self.replacement.isEmpty || isBackslashed || path.isEmpty
         if needsSlash {
-            let slash: StaticString = "/"
-            write(UnsafeRawBufferPointer(start: slash.utf8Start, count: 1))
+            write(UnsafeRawBufferPointer("/"))
         }
         if !rest.isEmpty { write(rest) }
     }

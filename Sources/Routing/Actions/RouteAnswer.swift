@@ -136,10 +136,9 @@ package struct RedirectAnswer: Sendable {
     private func writePath(_ view: RequestView, into head: inout [UInt8], guardsSlashes: Bool) {
         let request = view.parser.request
         var target: [UInt8] = []
-        let slash: StaticString = "/"
         let path =
             request.form == .asterisk
-            ? UnsafeRawBufferPointer(start: slash.utf8Start, count: 1) : view.path
+            ? UnsafeRawBufferPointer("/") : view.path
         if let change = self.path {
             change.pieces(of: path) { target += $0 }
         } else {

@@ -62,7 +62,6 @@ package struct RequestView {
     package var path: UnsafeRawBufferPointer {
         let path = self.parser.request.path
         guard path.isEmpty else { return path.slice(of: self.bytes) }
-        let slash: StaticString = "/"
-        return UnsafeRawBufferPointer(start: slash.utf8Start, count: 1)
+        return UnsafeRawBufferPointer("/")
     }
 }
