@@ -8,7 +8,6 @@ package struct HeadLimits: Equatable, Sendable, BitwiseCopyable {
     package var headerFields: Int
 
     /// Limits of `headerSize` bytes and `headerFields` lines.
-    @inlinable
     package init(headerSize: Int, headerFields: Int) {
         self.headerSize = headerSize
         self.headerFields = headerFields
@@ -17,6 +16,5 @@ package struct HeadLimits: Equatable, Sendable, BitwiseCopyable {
     /// Limits on the head of a backend's answer.
     ///
     /// Twice what a client may send: backends set many cookies.
-    @inlinable
     package static var ofAnswers: HeadLimits { HeadLimits(headerSize: 65_536, headerFields: 200) }
 }

@@ -7,17 +7,11 @@ package final class HeadParser {
     ///
     /// It lives behind one constant pointer, since stored properties of a class would be checked for overlapping access
     /// at run time, each time.
-    @usableFromInline
     struct Results {
-        @usableFromInline
         var request = RequestHead()
-        @usableFromInline
         var response = ResponseHead()
-        @usableFromInline
         var fieldCount = 0
-        @usableFromInline
         var headLength = 0
-        @usableFromInline
         var fields: UnsafeMutablePointer<HeaderField>
         var fieldCapacity = 0
         var facts = FieldFacts()
@@ -26,7 +20,6 @@ package final class HeadParser {
         var firstField = 0
     }
 
-    @usableFromInline
     let results: UnsafeMutablePointer<Results>
     /// The names in Connection that may name fields of the head.
     let connectionOptions: UnsafeMutablePointer<ByteRange>
@@ -44,19 +37,15 @@ package final class HeadParser {
     }
 
     /// The request found by the last `parseRequest` that was complete.
-    @inlinable
     package var request: RequestHead { results.pointee.request }
 
     /// The response found by the last `parseResponse` that was complete.
-    @inlinable
     package var response: ResponseHead { results.pointee.response }
 
     /// The number of fields of the last head.
-    @inlinable
     package var fieldCount: Int { results.pointee.fieldCount }
 
     /// The length of the last head, in bytes, its empty line included.
-    @inlinable
     package var headLength: Int { results.pointee.headLength }
 
     /// Whether the last head has a Date field.
@@ -65,7 +54,6 @@ package final class HeadParser {
     /// The field with the given index, in order of appearance.
     ///
     /// - Precondition: `index` is 0 or more and below `fieldCount`; checked in debug builds only.
-    @inlinable
     package func field(_ index: Int) -> HeaderField {
         assert(index >= 0 && index < results.pointee.fieldCount)
         return results.pointee.fields[index]

@@ -55,6 +55,5 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     }
 
     /// Whether there is a Host field.
-    @inlinable
     package var hasHost: Bool { hostFieldIndex >= 0 }
 }

@@ -4,7 +4,7 @@ import Gossip
 package import Health
 import NIOConcurrencyHelpers
 package import NIOCore
-package import Synchronization
+import Synchronization
 
 /// Called when no connection to a backend could be opened, so that its host name may be looked up again; returns at once.
 ///
@@ -30,7 +30,6 @@ package final class BackendShared: Sendable {
     /// Consecutive failures that live traffic saw.
     package let streak = FailureStreak()
     /// Until when no idle connection is kept, in nanoseconds of the monotonic clock.
-    @usableFromInline
     let keptAgainAt = Atomic<UInt64>(0)
     private let pool: String
     /// Its address where that is no host name: it never changes, so no event loop waits for another to read it.
@@ -64,7 +63,6 @@ package final class BackendShared: Sendable {
     }
 
     /// Whether idle connections may be kept.
-    @inlinable
     package func mayKeep(now: UInt64) -> Bool { self.keptAgainAt.load(ordering: .relaxed) <= now }
 
     /// The addresses to connect to, the one to begin with first; empty while the backend's host name has none.

@@ -1,10 +1,8 @@
-package import Synchronization
+import Synchronization
 
 /// A limit on something that many take at a time, such as connections, over all event loops.
 package final class Slots: Sendable {
-    @usableFromInline
     let taken = Atomic<Int>(0)
-    @usableFromInline
     let limit: Atomic<Int>
 
     /// `limit`: The number of slots; nil for any number.
@@ -13,15 +11,12 @@ package final class Slots: Sendable {
     }
 
     /// How many slots are taken now; more than there are after the limit was lowered.
-    @inlinable
     package var count: Int { self.taken.load(ordering: .relaxed) }
 
     /// The number of slots; the largest integer without a limit.
-    @inlinable
     package var most: Int { self.limit.load(ordering: .relaxed) }
 
     /// How many slots could be taken now.
-    @inlinable
     package var room: Int { max(0, self.most - self.count) }
 
     /// Whether a slot could be taken now.
@@ -30,7 +25,6 @@ package final class Slots: Sendable {
     package var isLimited: Bool { self.most != .max }
 
     /// Acquires a slot; false when there is none.
-    @inlinable
     package func acquire() -> Bool {
         let limit = self.limit.load(ordering: .relaxed)
         var seen = self.taken.load(ordering: .relaxed)
@@ -47,10 +41,8 @@ package final class Slots: Sendable {
     }
 
     /// Acquires a slot even where none is free: for something that exists already.
-    @inlinable
     package func acquireAnyway() { self.taken.wrappingAdd(1, ordering: .relaxed) }
 
-    @inlinable
     package func release() {
         let left = self.taken.wrappingSubtract(1, ordering: .relaxed).newValue
         assert(left >= 0, "more slots were given back than taken")

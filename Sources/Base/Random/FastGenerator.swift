@@ -2,7 +2,6 @@
 ///
 /// Not for secrets. The seed is a parameter, so that a test or a simulation can repeat a run.
 package struct FastGenerator: RandomNumberGenerator, Sendable {
-    @usableFromInline
     var state: (UInt64, UInt64, UInt64, UInt64)
 
     /// A generator whose sequence `seed` decides.
@@ -16,7 +15,6 @@ package struct FastGenerator: RandomNumberGenerator, Sendable {
     }
 
     /// The next 64 random bits.
-    @inlinable
     package mutating func next() -> UInt64 {
         let scrambled = self.state.1 &* 5
         let result = (scrambled &<< 7 | scrambled &>> 57) &* 9
@@ -33,7 +31,6 @@ package struct FastGenerator: RandomNumberGenerator, Sendable {
     /// A whole number from 0 up to `bound`, which is at least 1, by Lemire's multiplication.
     ///
     /// The bias is below `bound` / 2^64, which no balancing decision can show.
-    @inlinable
     package mutating func below(_ bound: Int) -> Int {
         let bits: UInt64 = self.next()
         return Int(truncatingIfNeeded: bits.multipliedFullWidth(by: UInt64(bound)).high)

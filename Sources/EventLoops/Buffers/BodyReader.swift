@@ -4,7 +4,6 @@ package import NIOCore
 /// Finds the end of a message body and extracts the parts to forward to the other side, without copying payload.
 package struct BodyReader {
     /// How the end of the body is determined.
-    @usableFromInline
     enum Framing {
         case none
         case length(UInt64)
@@ -31,7 +30,6 @@ package struct BodyReader {
         case failed
     }
 
-    @usableFromInline
     var framing: Framing
     /// Bytes of payload so far, framing not counted.
     package private(set) var payloadBytes: UInt64 = 0
@@ -61,15 +59,12 @@ package struct BodyReader {
     }
 
     /// Whether the whole body was read.
-    @inlinable
     package var isComplete: Bool { if case .none = self.framing { true } else { false } }
 
     /// Whether the body ends when the sender closes its connection.
-    @inlinable
     package var endsByClosing: Bool { if case .untilClose = self.framing { true } else { false } }
 
     /// The announced bytes of payload that have not come yet; nil when the head announced no length.
-    @inlinable
     package var announcedLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
 
     /// Sets the rules for trailers; to be called before the body is read.

@@ -3,24 +3,18 @@ package import NIOCore
 /// Reusable buffers of one event loop for message heads and log lines, so that requests need no allocation in a steady state.
 package struct BufferPool {
     /// The most spare buffers; with more exchanges than this at a time, buffers are allocated.
-    @inlinable
     package static var spareMax: Int { 256 }
     /// A buffer that grew beyond this many bytes is not kept.
-    @inlinable
     static var capacityMax: Int { 16_384 }
     /// Bytes of a new buffer: enough for the rewritten head of a usual browser's request.
-    @inlinable
     static var initialCapacity: Int { 1_024 }
 
-    @usableFromInline
     var spare: [ByteBuffer] = []
-    @usableFromInline
     let allocator = ByteBufferAllocator()
 
     /// A pool without spare buffers.
     package init() {}
 
-    @inlinable
     package mutating func take() -> ByteBuffer {
         guard var buffer = self.spare.popLast() else {
             return self.allocator.buffer(capacity: Self.initialCapacity)
@@ -29,7 +23,6 @@ package struct BufferPool {
         return buffer
     }
 
-    @inlinable
     package mutating func giveBack(_ buffer: consuming ByteBuffer) {
         guard self.spare.count < Self.spareMax, buffer.capacity <= Self.capacityMax else { return }
         self.spare.append(buffer)

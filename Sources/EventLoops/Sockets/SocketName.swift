@@ -8,15 +8,11 @@ package struct SocketName: Hashable, BitwiseCopyable {
     package static let size = 32
 
     /// Family, port, and the IPv4 address.
-    @usableFromInline
     var head: UInt64 = 0
     /// The first half of the IPv6 address; ``low`` has the other.
-    @usableFromInline
     var high: UInt64 = 0
-    @usableFromInline
     var low: UInt64 = 0
     /// The scope of an IPv6 address.
-    @usableFromInline
     var scope: UInt64 = 0
 
     /// Creates it from the kernel's bytes.
@@ -40,12 +36,10 @@ package struct SocketName: Hashable, BitwiseCopyable {
     }
 
     /// Whether two names are the same, scope and port included.
-    @inlinable
     package static func == (one: SocketName, other: SocketName) -> Bool {
         one.head == other.head && one.high == other.high && one.low == other.low && one.scope == other.scope
     }
 
-    @inlinable
     package func hash(into hasher: inout Hasher) {
         hasher.combine(self.head)
         hasher.combine(self.high)

@@ -4,10 +4,8 @@
 /// nothing, and the call on expiry is one virtual call. It is open because a package's other modules can subclass nothing less.
 open class TimedObject {
     /// Tick at which ``deadlineReached(now:)`` is due; `UInt64.max` when no deadline is set.
-    @usableFromInline
     final var deadlineTick: UInt64 = .max
     /// Tick of the slot that holds this object; `UInt64.max` when it is in none.
-    @usableFromInline
     final fileprivate(set) var linkedTick: UInt64 = .max
     fileprivate final unowned(unsafe) var previous: TimedObject?
     fileprivate final unowned(unsafe) var next: TimedObject?

@@ -9,7 +9,6 @@ package import NIOCore
 /// Only ever used on its event loop.
 package final class TimerWheel {
     /// Nanoseconds of one tick.
-    @inlinable
     static var tickNanoseconds: UInt64 { 10_000_000 }
     /// The number of slots, a power of two; an object with a deadline beyond the horizon (10.2 s) is moved when its slot's time
     /// comes.
@@ -43,7 +42,6 @@ package final class TimerWheel {
     ///   - object: The object; it must be removed from the wheel before it is released.
     ///   - now: Nanoseconds of the monotonic clock.
     ///   - nanoseconds: How far away the deadline is; it fires at most two ticks later, never earlier.
-    @inlinable
     package func set(_ object: TimedObject, now: UInt64, after nanoseconds: UInt64) {
         let tick = (now &+ nanoseconds) / Self.tickNanoseconds &+ 1
         object.deadlineTick = tick
@@ -51,7 +49,6 @@ package final class TimerWheel {
     }
 
     /// Moves an object to the slot of its new deadline, which is earlier than that of its present slot.
-    @usableFromInline
     func bringForward(_ object: TimedObject) {
         self.unlink(object)
         self.link(object)
@@ -59,7 +56,6 @@ package final class TimerWheel {
     }
 
     /// Clears an object's deadline; the object stays in its slot until the slot's time comes.
-    @inlinable
     package func clear(_ object: TimedObject) {
         object.deadlineTick = .max
     }

@@ -46,7 +46,6 @@ package struct RetryRules: Equatable, BitwiseCopyable {
     package var looksAtAnswers: Bool
 
     /// The rules of a request whose pool and route have none.
-    @inlinable
     package init() {
         self.attemptsMax = Self.usualAttempts
         self.onConnectFailure = true
@@ -56,6 +55,5 @@ package struct RetryRules: Equatable, BitwiseCopyable {
     }
 
     /// The usual number of attempts: the first and three more.
-    @inlinable
     package static var usualAttempts: Int { 4 }
 }

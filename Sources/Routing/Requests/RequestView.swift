@@ -24,7 +24,6 @@ package struct RequestView {
     package unowned(unsafe) let proven: ProvenFields?
 
     /// The request whose head a parser has just read.
-    @inlinable
     package init(
         _ parser: HeadParser,
         _ bytes: UnsafeRawBufferPointer,

@@ -29,7 +29,6 @@ package struct FoundRoute: BitwiseCopyable {
     /// Means nothing where none matches yet.
     package var place = RoutePlace(group: 0, index: 0)
 
-    @inlinable
     package var isMatch: Bool {
         switch self.target {
         case .pool, .actions: true
