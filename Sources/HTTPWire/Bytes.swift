@@ -59,26 +59,6 @@ extension UnsafeRawPointer {
         }
         return word
     }
-
-    /// The first offset from `start` up to `end` whose byte is a control character (DEL too), else `end`.
-    ///
-    /// The byte may be a tab, which values allow: the caller looks. Eight bytes a step: the lowest flagged byte is
-    /// exact, since a borrow in the subtraction can only come out of a byte that is itself flagged.
-    @inline(__always)
-    func firstControl(from start: Int, to end: Int) -> Int {
-        var offset = start
-        while offset &+ 8 <= end {
-            let word = self.word(at: offset)
-            let xorDelete = word ^ 0x7F7F_7F7F_7F7F_7F7F
-            let below = (word &- 0x2020_2020_2020_2020) & ~word
-            let delete = (xorDelete &- 0x0101_0101_0101_0101) & ~xorDelete
-            let flags = (below | delete) & 0x8080_8080_8080_8080
-            if flags != 0 { return offset &+ flags.trailingZeroBitCount &>> 3 }
-            offset &+= 8
-        }
-        while offset < end, !ByteClass.isControl(self[octet: offset]) { offset &+= 1 }
-        return offset
-    }
 }
 
 /// Comparison of ASCII text that takes no notice of case.

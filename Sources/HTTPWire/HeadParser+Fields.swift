@@ -5,11 +5,14 @@ extension HeadParser {
     /// - Returns: the number of fields.
     @inline(__always)
     func scanFields(
-        _ scanner: inout HeadScanner,
+        _ caller: inout HeadScanner,
         limit: Int,
         isRequest: Bool,
         facts: inout FieldFacts
     ) throws(HeadStop) -> Int {
+        // A local copy stays in registers; the caller's would be written to memory at each step.
+        var scanner = caller
+        defer { caller = scanner }
         let fields = results.pointee.fields
         let base = scanner.base
         var count = 0

@@ -48,7 +48,7 @@ struct HeadScanner {
     @inline(__always)
     mutating func fieldLine() throws(HeadStop) -> HeaderField {
         let start = position
-        while position < end, ByteClass.isToken(base[octet: position]) { position &+= 1 }
+        position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
         let nameEnd = position
         guard base[octet: nameEnd] == Octet.colon, nameEnd > start else { throw .failed(nameError(start)) }

@@ -1,0 +1,72 @@
+/// Sixteen bytes that the processor compares at once.
+///
+/// Compare blocks with blocks only: Swift compares a block with a number byte by byte.
+private typealias Block = SIMD16<UInt8>
+
+/// Searches in the text of heads, sixteen bytes at a time. Nothing at or beyond `end` is read.
+extension UnsafeRawPointer {
+    /// The first offset from `start` up to `end` whose byte is a control character (DEL too), else `end`.
+    ///
+    /// The byte may be a tab, which values allow: the caller looks.
+    @inline(__always)
+    func firstControl(from start: Int, to end: Int) -> Int {
+        var offset = start
+        while offset &+ 16 <= end {
+            if let index = self.block(at: offset).firstControl { return offset &+ index }
+            offset &+= 16
+        }
+        if offset &+ 8 <= end {
+            // The first eight and the last eight of the remaining bytes, which overlap.
+            guard let index = self.block(at: offset, and: end &- 8).firstControl else { return end }
+            return index < 8 ? offset &+ index : end &- 16 &+ index
+        }
+        while offset < end, !ByteClass.isControl(self[octet: offset]) { offset &+= 1 }
+        return offset
+    }
+
+    /// The first offset from `start` up to `end` whose byte is no part of a token, else `end`.
+    @inline(__always)
+    func tokenEnd(from start: Int, to end: Int) -> Int {
+        var offset = start
+        // Most names of fields have only letters and hyphens.
+        while offset &+ 16 <= end {
+            let index = self.block(at: offset).firstBesideLettersAndHyphens
+            offset &+= index ?? 16
+            if index != nil { break }
+        }
+        while offset < end, ByteClass.isToken(self[octet: offset]) { offset &+= 1 }
+        return offset
+    }
+
+    @inline(__always)
+    private func block(at offset: Int) -> Block { self.loadUnaligned(fromByteOffset: offset, as: Block.self) }
+
+    /// Eight bytes from each of two offsets.
+    @inline(__always)
+    private func block(at first: Int, and second: Int) -> Block {
+        let words = SIMD2<UInt64>(self.word(at: first).littleEndian, self.word(at: second).littleEndian)
+        return unsafeBitCast(words, to: Block.self)
+    }
+}
+
+extension Block {
+    @inline(__always)
+    fileprivate var firstControl: Int? {
+        Self.first((self .< Block(repeating: Octet.space)) .| (self .== Block(repeating: Octet.delete)))
+    }
+
+    @inline(__always)
+    fileprivate var firstBesideLettersAndHyphens: Int? {
+        let placeInAlphabet = (self | Block(repeating: 0x20)) &- Block(repeating: UInt8(ascii: "a"))
+        return Self.first((placeInAlphabet .>= Block(repeating: 26)) .& (self .!= Block(repeating: UInt8(ascii: "-"))))
+    }
+
+    /// The index of the first byte for which a comparison holds; nil for none.
+    @inline(__always)
+    private static func first(_ result: SIMDMask<SIMD16<Int8>>) -> Int? {
+        let halves = unsafeBitCast(result, to: SIMD2<UInt64>.self)
+        let (low, high) = (UInt64(littleEndian: halves.x), UInt64(littleEndian: halves.y))
+        guard low | high != 0 else { return nil }
+        return (low != 0 ? low.trailingZeroBitCount : 64 &+ high.trailingZeroBitCount) &>> 3
+    }
+}
