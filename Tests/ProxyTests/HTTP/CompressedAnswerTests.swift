@@ -141,6 +141,25 @@ import Testing
         }
     }
 
+    @Test func small_answers_that_wait_for_their_turn_are_all_compressed() throws {
+        try self.play { stage in
+            // With an encoder reserved for each, the memory for encoders would be used up before the last of them.
+            let sizes = [CompressionLane.turnMax] + Array(repeating: 3_000, count: 400)
+            let pairs = try sizes.map { _ in try self.ask(stage) }
+            for ((_, backend), size) in zip(pairs, sizes) {
+                backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
+                _ = backend.deliver()
+            }
+            #expect(stage.worker.exchangeCount >= 400 && stage.worker.compression.heldBytes == 0)
+            stage.settle()
+            for ((client, _), size) in zip(pairs, sizes) {
+                #expect(try self.payload(client) == (String(repeating: "x", count: size), true))
+            }
+            // The end of a turn has split none of them, which would have needed a second encoder.
+            #expect(stage.worker.compression.spares.count == 1 && stage.worker.compression.heldBytes == 0)
+        }
+    }
+
     @Test func the_end_of_a_connection_is_the_end_of_its_answer() throws {
         for length in [100, 200_000] {
             try self.play { stage in

@@ -13,6 +13,8 @@ final class CompressedBody {
 
     /// Nil until there is something to compress.
     private var encoder: (any BodyEncoder)?
+    /// Whether the lane counts an encoder for it. A body that has given that up is compressed in one go.
+    private var isReserved = true
     private let kind: CompressionLane.Kind
     private let lane: CompressionLane
     /// The exchange whose answer it is; nil once that is over.
@@ -47,7 +49,13 @@ final class CompressedBody {
         self.exchange = nil
         self.waiting = []
         self.repeated?.end(isWhole: self.isWritten)
-        if !self.isWritten { self.lane.release(self.encoder.take(), self.kind) }
+        self.releaseEncoder()
+    }
+
+    private func releaseEncoder() {
+        if self.isReserved { self.lane.release(self.kind) }
+        self.isReserved = false
+        if let encoder = self.encoder.take() { self.lane.giveBack(encoder, self.kind) }
     }
 
     /// Whether there is work left, so that the backend has to wait, and the exchange cannot end.
@@ -67,9 +75,10 @@ final class CompressedBody {
         guard !self.isWritten else { return }
         if self.isComplete, self.storedRest == nil { self.storedRest = self.repeated?.result(waiting: &self.waiting) }
         guard self.storedRest == nil else { return self.writeStored(to: &output) }
+        guard self.waiting.isEmpty || self.lane.room(for: self.kind) > 0 else { return self.awaitTurn() }
         var isEnded = false
         while var piece = self.waiting.first {
-            let room = self.lane.room(for: self.kind)
+            let room = self.isReserved ? self.lane.room(for: self.kind) : .max
             guard room > 0, let part = piece.readSlice(length: min(room, piece.readableBytes)) else {
                 self.lane.enqueue(self)
                 return
@@ -85,6 +94,19 @@ final class CompressedBody {
         self.writeEnd(to: &output)
     }
 
+    /// Waits for a later iteration.
+    ///
+    /// A small body that is all there needs an encoder only for one call, so it leaves its reservation to others. Otherwise a few
+    /// hundred clients would use up the memory for encoders just by waiting, and further answers would not be compressed.
+    private func awaitTurn() {
+        if self.isReserved, self.encoder == nil, self.isComplete,
+            self.waiting.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesInTurn
+        {
+            self.releaseEncoder()
+        }
+        self.lane.enqueue(self)
+    }
+
     /// Writes the next part of a stored result: a client that does not read must not get all of it queued.
     private func writeStored(to output: inout ByteBuffer) {
         let rest = self.storedRest?.readableBytes ?? 0
@@ -97,7 +119,7 @@ final class CompressedBody {
         output.writeImmutableBuffer(BodyReader.lastChunk)
         self.isWritten = true
         // The next answer of this round takes the same encoder, before this one is sent.
-        self.lane.release(self.encoder.take(), self.kind)
+        self.releaseEncoder()
     }
 
     /// The backend pauses: flushes all that it has sent to the client.

@@ -42,6 +42,9 @@ final class CompressionLane {
         /// How much more a byte costs than at the quickest level.
         var cost: Int { self.level < 3 && !self.isSmall ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
 
+        /// The bytes that use up one iteration.
+        var bytesInTurn: Int { CompressionLane.turnMax / self.cost }
+
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
             self.coding.encoder(level: self.level, isSmall: self.isSmall)
         }
@@ -51,7 +54,7 @@ final class CompressionLane {
 
     // MARK: Encoders
 
-    /// Counts an encoder for an answer until ``release(_:_:)``; false where there are too many.
+    /// Counts an encoder for an answer until ``release(_:)``; false where there are too many.
     func reserve(_ kind: Kind) -> Bool {
         guard self.heldBytes < Self.heldBytesMax else { return false }
         if self.sizes[kind] == nil, let first = kind.makeEncoder() {
@@ -63,7 +66,10 @@ final class CompressionLane {
         return true
     }
 
-    /// The encoder that was reserved for an answer.
+    /// An answer will not keep an encoder from one iteration to the next any more.
+    func release(_ kind: Kind) { self.heldBytes -= self.sizes[kind] ?? 0 }
+
+    /// An encoder for an answer that has reserved one, or that gives it back in the same call.
     ///
     /// Answers take it only when their turn comes, so that those that wait share a few, which stay in the CPU's cache.
     func take(_ kind: Kind) -> any BodyEncoder {
@@ -74,10 +80,9 @@ final class CompressionLane {
         return encoder
     }
 
-    /// An answer is compressed or has ended, and another may have its encoder; that is nil where it has taken none.
-    func release(_ encoder: (any BodyEncoder)?, _ kind: Kind) {
-        self.heldBytes -= self.sizes[kind] ?? 0
-        if let encoder, encoder.begin() { self.keep(encoder, kind) }
+    /// An answer is compressed or has ended, and another may have its encoder.
+    func giveBack(_ encoder: any BodyEncoder, _ kind: Kind) {
+        if encoder.begin() { self.keep(encoder, kind) }
     }
 
     private func keep(_ encoder: any BodyEncoder, _ kind: Kind) {
@@ -90,7 +95,7 @@ final class CompressionLane {
     /// Bytes that may still be compressed in this iteration; 0 where that is not worth while.
     func room(for kind: Kind) -> Int {
         let room = (Self.turnMax - self.spent) / kind.cost
-        return room < min(Self.partMin, Self.turnMax / kind.cost) ? 0 : room
+        return room < min(Self.partMin, kind.bytesInTurn) ? 0 : room
     }
 
     /// Takes note of what was compressed.
