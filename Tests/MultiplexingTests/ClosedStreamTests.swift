@@ -1,3 +1,4 @@
+import CNGHTTP2
 import HTTPWire
 import TestSupport
 import Testing
@@ -40,7 +41,6 @@ struct ClosedStreamTests {
     static let wrong: [Wrong] = [
         Wrong("3.4: another preface", [1], Frame(type: 0x48, flags: 0x54, stream: 0x5450_2F32, payload: [])),
         Wrong("4.2: HEADERS larger than allowed", [6], FramePeer.section(1, [UInt8](repeating: 0, count: 16_385))),
-        Wrong("5.1: DATA behind a reset", [5], open, reset, data(1)),
         Wrong("5.1: HEADERS behind a reset", [5], open, reset, whole),
         Wrong("5.1: CONTINUATION behind a reset", [1, 5], open, reset, continuation(1)),
         Wrong("5.1: CONTINUATION behind the end", [1, 5], whole, continuation(1)),
@@ -84,6 +84,37 @@ struct ClosedStreamTests {
         )
         client.begin(3)
         #expect(client.answer(3).status == "204" && client.goodbye == nil)
+    }
+
+    @Test("a second request on a stream that both sides have ended is an error")
+    func lateSection() {
+        let client = FramePeer()
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        client.begin(1)
+        #expect(client.answer(1).isComplete && client.goodbye == nil)
+        client.send(Self.whole)
+        #expect(client.goodbye == 5)
+    }
+
+    @Test("DATA behind a reset reaches nobody, and the connection goes on")
+    func lateData() {
+        let client = FramePeer()
+        client.send(Self.open)
+        let head = client.streams[0].text
+        client.send(Self.reset, Self.data(1))
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        client.begin(3)
+        #expect(client.streams[0].text == head && client.answer(3).status == "204" && client.goodbye == nil)
+    }
+
+    @Test("the library keeps nothing of streams that are over")
+    func forgotten() {
+        let client = FramePeer()
+        client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
+        let ids = Array(stride(from: 1, to: 20, by: 2))
+        for id in ids { client.begin(id) }
+        #expect(ids.allSatisfy { client.answer($0).isComplete })
+        #expect(ids.allSatisfy { nghttp2_session_find_stream(client.session.handle, Int32($0)) == nil })
     }
 
     @Test("reserved bits, unknown codes and answers to no question mean nothing")

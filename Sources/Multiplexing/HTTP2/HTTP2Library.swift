@@ -12,6 +12,8 @@ enum HTTP2Library {
         nghttp2_option_set_no_auto_window_update(options, 1)
         // Sections are checked where they become text, so that a malformed one gets an answer.
         nghttp2_option_set_no_http_messaging(options, 1)
+        // Otherwise it keeps as many closed streams as may be open, for priorities: 30 KiB for each connection that has loaded a page.
+        nghttp2_option_set_no_closed_streams(options, 1)
         // Enough for the largest heads that can be configured. The library counts a frame again for each read that ends within
         // the frame's header.
         nghttp2_option_set_max_send_header_block_length(options, 2 << 20)

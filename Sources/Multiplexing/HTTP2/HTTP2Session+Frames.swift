@@ -8,13 +8,23 @@ extension HTTP2Session {
 
     func frameBegins(_ head: nghttp2_frame_hd) -> Int32 {
         self.lastType = head.type
-        if self.isServer, head.type == UInt8(NGHTTP2_HEADERS.rawValue), self.isLeftOut(head.stream_id) {
-            self.end(.protocolError)
+        if self.isServer, head.type == UInt8(NGHTTP2_HEADERS.rawValue),
+            let code = self.faultOfSection(on: head.stream_id)
+        {
+            self.end(code)
             return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
         }
         guard self.isServer, self.allowance.frameCame(head, now: self.now) else { return Self.goOn }
         self.end(after: .frames(head.type))
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
+    }
+
+    /// Why a client may not send a section on a stream, where the library would ignore it; nil for no such reason.
+    ///
+    /// One on a stream that has ended before the last one is ignored, as RFC 9113 section 5.1 allows.
+    private func faultOfSection(on id: Int32) -> HTTP2Code? {
+        if self.isLeftOut(id) { return .protocolError }
+        return id == self.lastEnded && self.stream(id) == nil ? .streamClosed : nil
     }
 
     func sectionBegins(_ frame: nghttp2_headers) -> Int32 {
@@ -74,8 +84,12 @@ extension HTTP2Session {
         let head = frame.pointee.hd
         let endsStream = head.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
         switch UInt32(head.type) {
-        case NGHTTP2_HEADERS.rawValue: self.sectionEnded(endsStream: endsStream)
+        case NGHTTP2_HEADERS.rawValue:
+            if endsStream { self.lastEnded = head.stream_id }
+            self.sectionEnded(endsStream: endsStream)
+        case NGHTTP2_RST_STREAM.rawValue: self.lastEnded = head.stream_id
         case NGHTTP2_DATA.rawValue where endsStream:
+            self.lastEnded = head.stream_id
             self.stream(head.stream_id)?.bodyEnded()
         case NGHTTP2_SETTINGS.rawValue where !endsStream: self.settingsArrived(frame.pointee.settings)
         case NGHTTP2_PING.rawValue where endsStream: self.pingWasAnswered()

@@ -39,6 +39,8 @@ package final class HTTP2Session: StreamSession {
     package private(set) var endCode: HTTP2Code?
     /// The highest stream number that a client has used, and the numbers that it skipped last.
     private var begun: (last: Int32, leftOut: Range<Int32>) = (-1, 0..<0)
+    /// The stream that the other side has ended or reset last; -1 for none.
+    var lastEnded: Int32 = -1
     /// The type of the frame that came last.
     var lastType: UInt8 = 0
     /// Whether further output of the library is thrown away.

@@ -55,6 +55,8 @@ package struct HTTP2Code: Equatable, Sendable {
     package static let protocolError = Self(1)
     /// Something failed here, or behind it.
     package static let internalError = Self(2)
+    /// The other side went on with a stream that it had ended.
+    package static let streamClosed = Self(5)
     /// The request was not processed at all.
     package static let refusedStream = Self(7)
     /// Nobody needs the stream any more.
