@@ -33,6 +33,8 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     private var context: ChannelHandlerContext?
     /// Bytes that wait to be flushed, with TLS only: its library keeps a buffer as large as the largest flush (``PieceQueue``).
     private var pieces: PieceQueue?
+    /// Nil until a handshake of TLS has ended.
+    private var tlsBuffers: TLSBuffers?
     private var hasUnflushed = false
     fileprivate(set) var failure: (any Error)?
     private var isOver = false
@@ -100,7 +102,12 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
             super.send(bytes)
             return
         }
-        self.call { $0.writeAndFlush(self.wrapOutboundOut(bytes), promise: nil) }
+        self.call { self.encrypt(bytes, in: $0) }
+    }
+
+    private func encrypt(_ piece: ByteBuffer, in context: ChannelHandlerContext) {
+        self.tlsBuffers?.willEncrypt()
+        context.writeAndFlush(self.wrapOutboundOut(piece), promise: nil)
     }
 
     override func enqueue(_ bytes: ByteBuffer) {
@@ -120,7 +127,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
                 context.flush()
                 return
             }
-            while let piece = self.pieces?.next() { context.writeAndFlush(self.wrapOutboundOut(piece), promise: nil) }
+            while let piece = self.pieces?.next() { self.encrypt(piece, in: context) }
         }
     }
 
@@ -185,6 +192,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
+        self.tlsBuffers = nil
         self.tls?.removed()
         // A connection that breaks while it is being activated ends without `channelInactive`.
         self.ended()
@@ -194,6 +202,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let bytes = self.unwrapInboundIn(data)
+        self.tlsBuffers?.decrypted(bytes)
         if self.isFree { self.user?.received(bytes) } else { self.tellLater(.received(bytes)) }
     }
 
@@ -210,14 +219,19 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         if let event = event as? ChannelEvent {
             if event == .inputClosed { self.tell(.inputEnded) }
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent {
-            // Nothing answers a client's last message of TLS 1.3. With Nagle's algorithm on, its request would wait 40 ms for that.
-            if let socket = (context.channel as? SocketChannel)?.connection.socket, socket >= 0 {
-                StreamSocket.delayAcknowledgements(of: socket, false)
-            }
+            if let channel = context.channel as? SocketChannel { self.handshakeEnded(on: channel) }
             self.tell(.secured(agreed))
         } else {
             self.tell(.other(event))
         }
+    }
+
+    private func handshakeEnded(on channel: SocketChannel) {
+        guard channel.connection.socket >= 0 else { return }
+        // Nothing answers a client's last message of TLS 1.3. With Nagle's algorithm on, its request would wait 40 ms for that.
+        StreamSocket.delayAcknowledgements(of: channel.connection.socket, false)
+        self.tlsBuffers = self.tlsBuffers ?? TLSBuffers(of: channel.connection)
+        channel.tlsBuffers = self.tlsBuffers
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {

@@ -18,6 +18,9 @@ final class SocketChannel: @unchecked Sendable {
     private(set) var isOpen = true
     private(set) var isActive = false
 
+    /// Nil until a handshake of TLS has ended, and for a connection without one.
+    var tlsBuffers: TLSBuffers?
+
     // Channel options.
     var readsByItself = true
     var allowsHalfClosure = false
@@ -128,6 +131,7 @@ final class SocketChannel: @unchecked Sendable {
             if self.promises == nil { self.promises = CircularBuffer(initialCapacity: 4) }
             self.promises?.append((self.writtenCount, promise))
         }
+        self.tlsBuffers?.encrypted(bytes)
         self.connection.enqueue(bytes)
         self.noteWritability()
     }
@@ -196,6 +200,7 @@ extension SocketChannel: ConnectionUser {
 
     func received(_ bytes: ByteBuffer) {
         self.hasDelivered = true
+        self.tlsBuffers?.willDecrypt()
         self.pipeline.syncOperations.fireChannelRead(NIOAny(bytes))
     }
 
@@ -244,6 +249,7 @@ extension SocketChannel: ConnectionUser {
             self.close0(error: error ?? ChannelError.eof, mode: .all, promise: nil)
         }
         self.removeHandlers(pipeline: self.pipeline)
+        self.tlsBuffers.take()?.end()
         self.closePromise.succeed(())
     }
 }
