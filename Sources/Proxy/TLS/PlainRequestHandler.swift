@@ -14,8 +14,10 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
 
     private static let headEnd = Array("\r\n\r\n".utf8)
 
-    /// Whose connection it is.
-    weak var client: ClientConnection?
+    /// Whose connection it is; nil once the handler has left the pipeline.
+    ///
+    /// Not weak: Swift counts all references to an object in a slower way once it has had a weak one.
+    var client: ClientConnection?
     /// What has come of the request's head; nil before the first byte.
     private var head: ByteBuffer?
     private var isAnswered = false
@@ -23,7 +25,10 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
 
     func handlerAdded(context: ChannelHandlerContext) { self.context = context }
 
-    func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
+    func handlerRemoved(context: ChannelHandlerContext) {
+        self.context = nil
+        self.client = nil
+    }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         // What follows the request is thrown away: a connection with unread bytes would be reset, and the answer lost.
