@@ -60,6 +60,8 @@ CASES=(
     "idle-memory|connection|memory of idle connections"
     "idle-tls|connection|memory of idle connections with TLS"
     "idle-h2|connection|memory of idle connections of HTTP/2 with TLS"
+    "idle-page-tls|connection|memory of idle connections with TLS that have loaded a page"
+    "idle-page-h2|connection|memory of idle connections of HTTP/2 with TLS that have loaded a page"
     "allocations|request|heap allocations"
     "cluster-worth||uneven front, backends with one worker each, exponential service times"
     "cluster-cost||idle nodes of a cluster"
@@ -126,6 +128,8 @@ run_case() {
         # Fewer, since each costs a handshake.
         idle-tls) SCHEME=https measure_idle_memory tls "$((IDLE_CONNECTIONS / 5))" ;;
         idle-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 5))" ;;
+        idle-page-tls) SCHEME=https measure_idle_memory tls "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
+        idle-page-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
         allocations) count_allocations ;;
         cluster-worth) measure_cluster_worth ;;
         cluster-cost) measure_cluster_cost ;;

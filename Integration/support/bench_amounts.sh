@@ -2,6 +2,7 @@
 # The benchmark's cases without rounds, which measure memory and heap allocations; bench.sh sources it, after bench_rounds.sh.
 
 WARM_CONNECTIONS=64
+IDLE_SECONDS=3
 
 # Records a value of the case's table: note ROW COLUMN VALUE
 note() {
@@ -9,32 +10,28 @@ note() {
     log "$CASE, $2: $3 ($1)"
 }
 
-# Opens connections that stay idle after one request: hold NAME ADDRESS COUNT ready|tls|h2
+# Opens connections, and waits until they have been idle for a while after one request or a page, as hold_connections.py loads it:
+# hold NAME ADDRESS COUNT ready|tls|h2 [FOLDER PATH]
 hold() {
-    start "$1" "${ON_LOAD_CORE[@]}" python3 "$SUPPORT/hold_connections.py" "$2" "$3" "$4" "$WORK/$1.held"
-    wait_until 60 test -e "$WORK/$1.held" || die "connections were not held: $(tail -n 1 "$WORK/$1.log")"
+    start "$1" "${ON_LOAD_CORE[@]}" python3 "$SUPPORT/hold_connections.py" "$2" "$3" "$4" "$WORK/$1.held" "${@:5}"
+    wait_until 120 test -e "$WORK/$1.held" || die "connections were not held: $(tail -n 1 "$WORK/$1.log")"
+    sleep "$IDLE_SECONDS"
 }
 
-# KiB that a proxy and its workers have written; the pages of their program files are left out, since the kernel can drop those.
-written_by_all() {
-    local pid
-    for pid in $(with_children "$1"); do cat "/proc/$pid/smaps_rollup"; done | awk '/^Pss_Dirty:/ { sum += $2 } END { print sum }'
-}
-
-# measure_idle_memory ready|tls|h2 COUNT
+# measure_idle_memory ready|tls|h2 COUNT [FOLDER PATH]
 measure_idle_memory() {
     local proxy pid before after MAX_CONNECTIONS=$(($2 + WARM_CONNECTIONS + 64))
     for proxy in apus $PEERS; do
         start_proxy "$proxy" "$proxy-$CASE"
         pid=$STARTED
         note "resident when fresh, KiB" "$proxy" "$(resident_of_all "$pid")"
-        note "written when fresh, KiB" "$proxy" "$(written_by_all "$pid")"
+        note "written when fresh, KiB" "$proxy" "$(written "$pid")"
         # The first connections make the proxy allocate what it needs only once; they are held too, so that memory they free is
         # not used again.
-        hold "$CASE-warm-$proxy" "$PROXY_ADDRESS" "$WARM_CONNECTIONS" "$1"
-        before=$(written_by_all "$pid")
-        hold "$CASE-held-$proxy" "$PROXY_ADDRESS" "$2" "$1"
-        after=$(written_by_all "$pid")
+        hold "$CASE-warm-$proxy" "$PROXY_ADDRESS" "$WARM_CONNECTIONS" "$1" "${@:3}"
+        before=$(written "$pid")
+        hold "$CASE-held-$proxy" "$PROXY_ADDRESS" "$2" "$1" "${@:3}"
+        after=$(written "$pid")
         note "one of $2 idle keep-alive connections, KiB" "$proxy" \
             "$(awk -v grown="$((after - before))" -v count="$2" 'BEGIN { printf "%.2f", grown / count }')"
         kill_group "$pid"

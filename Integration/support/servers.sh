@@ -176,6 +176,12 @@ resident() {
     awk '/^VmRSS:/ { print $2 }' "/proc/$1/status"
 }
 
+# KiB that a process and its children have written; the pages of their program files are left out, since the kernel can drop those.
+written() {
+    local pid
+    for pid in $(with_children "$1"); do cat "/proc/$pid/smaps_rollup"; done | awk '/^Pss_Dirty:/ { sum += $2 } END { print sum }'
+}
+
 # CPU time of processes so far, in clock ticks: "USER SYSTEM". cpu_ticks PID...
 cpu_ticks() {
     local pid

@@ -1,11 +1,13 @@
 # shellcheck shell=bash
 # The check of a node that serves TLS; check-real.sh sources it and prepares backends and files.
 
+IDLE_PAGES=600
+
 # Checks a node that serves TLS.
 check_tls() {
     local node port fetch got load=$WORK/wrk-tls.log
     make_certificate one
-    write_tls_configuration
+    write_tls_configuration node-tls
     expect "a configuration with certificates is valid" "$APUS" check --config "$WORK/node-tls.yaml"
     start_node node-tls "$WORK/node-tls.yaml"
     node=$STARTED port=${NODE_ADDRESS##*:}
@@ -24,18 +26,43 @@ check_tls() {
     expect "a certificate that was replaced is in use within seconds" wait_until 10 shows_certificate "$port" two
     terminate "$node" 25
     expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    check_idle_pages tls 32
+    check_idle_pages h2 46
 }
 
+# Checks that connections which have loaded a page need little memory while they are idle, and work afterwards.
+# check_idle_pages tls|h2 MOST_KIB
+check_idle_pages() {
+    local node before held=$WORK/pages-$1
+    head --bytes 200000 /dev/urandom >"$WORK/www/download/page"
+    # A node of its own has no freed memory that these connections could use without growing.
+    write_tls_configuration "node-pages-$1"
+    start_node "node-pages-$1" "$WORK/node-pages-$1.yaml"
+    node=$STARTED before=$(written "$STARTED")
+    start "pages-$1" python3 "$SUPPORT/hold_connections.py" "$NODE_ADDRESS" "$IDLE_PAGES" "$1" "$held" "$WORK/www" /download/page
+    expect "$IDLE_PAGES connections ($1) load a page each" wait_until 120 test -e "$held"
+    expect "soon each of them needs $2 KiB at most" wait_until 20 has_written_at_most "$node" "$((before + $2 * IDLE_PAGES))"
+    kill -USR1 "$STARTED"
+    expect "all of them load it once more" wait "$STARTED"
+    terminate "$node" 25
+}
+
+# has_written_at_most PID KIB
+has_written_at_most() {
+    (($(written "$1") <= $2))
+}
+
+# write_tls_configuration NODE
 write_tls_configuration() {
-    cat >"$WORK/node-tls.yaml" <<YAML
-node: {name: node-tls}
+    cat >"$WORK/$1.yaml" <<YAML
+node: {name: $1, threads: 2}
 listeners:
   web: {address: "127.0.0.1:0", pool: web, tls: {certificates: [$WORK/tls-both.pem]}}
 pools:
   web:
     health_check: {path: /health, interval: 500ms, timeout: 2s}
     backends: ["127.0.0.1:$FIRST_PORT", "127.0.0.1:$SECOND_PORT"]
-admin: {address: "unix:$WORK/node-tls.sock"}
+admin: {address: "unix:$WORK/$1.sock"}
 drain: {notice: 1s, deadline: 20s}
 YAML
 }
