@@ -168,3 +168,9 @@ struct clinux_heap {
 struct clinux_heap clinux_measure_heap(void) __asm__("mallinfo2");
 int clinux_trim_heap(unsigned long kept) __asm__("malloc_trim");
 int clinux_set_heap(int option, int value) __asm__("mallopt");
+
+/// PR_SET_THP_DISABLE of prctl(2)
+#define CLINUX_NO_HUGE_PAGES 41
+
+int clinux_set_process(int option, unsigned long value, unsigned long third, unsigned long fourth, unsigned long fifth)
+    __asm__("prctl");

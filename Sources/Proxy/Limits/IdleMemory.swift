@@ -18,10 +18,13 @@ package final class IdleMemory: Sendable {
 
     private let review = Mutex(MemoryReview())
 
-    /// Settles what the C library gives back by itself.
+    /// Settles what the C library gives back by itself, and keeps the kernel from undoing that.
     package init() {
         _ = clinux_set_heap(CLINUX_TRIM_THRESHOLD, Self.endMax)
         _ = clinux_set_heap(CLINUX_MAP_THRESHOLD, Self.ownBlock)
+        // Debian's kernel joins pages into transparent huge pages, and fills the gaps: unused parts of buffers, and all that was
+        // given back. An idle connection with TLS would need three to four times the memory.
+        _ = clinux_set_process(CLINUX_NO_HUGE_PAGES, 1, 0, 0, 0)
     }
 
     /// Looks how much there is, and gives it back where that is worth it.

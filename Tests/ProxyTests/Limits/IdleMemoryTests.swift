@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 import Testing
 
@@ -43,6 +44,12 @@ import Testing
         let after = self.pagesInMemory(at: places, size: size)
         #expect(before > 6_000 && after < before / 10, "\(before) pages before, \(after) after")
         for object in objects { object.deallocate() }
+    }
+
+    @Test func the_kernel_is_told_not_to_fill_the_gaps_with_huge_pages() throws {
+        _ = IdleMemory()
+        let status = try String(contentsOfFile: "/proc/self/status", encoding: .utf8)
+        #expect(status.contains("THP_enabled:\t0\n"))
     }
 
     /// How many of the whole pages of some blocks take memory.
