@@ -1,4 +1,5 @@
 import Glibc
+import NIOConcurrencyHelpers
 import NIOCore
 import Testing
 
@@ -16,74 +17,84 @@ import Testing
         return buffer
     }
 
-    /// The offsets of the first and the last byte that were lost; nil where none was.
-    private static func lost(of buffer: ByteBuffer) -> ClosedRange<Int>? {
+    /// The offsets from the first byte that was lost to the last.
+    private static func lost(of buffer: ByteBuffer) -> Range<Int> {
         buffer.withVeryUnsafeBytes { bytes in
-            guard let first = bytes.firstIndex(of: 0), let last = bytes.lastIndex(of: 0) else { return nil }
-            return first...last
+            guard let first = bytes.firstIndex(of: 0), let last = bytes.lastIndex(of: 0) else { return 0..<0 }
+            return first..<last + 1
         }
     }
 
-    private func play(_ script: @escaping @Sendable (TLSBuffers, SocketConnection) -> Void) async throws {
+    /// Runs a script on a connection's event loop, and returns what it has found.
+    private func play<Found: Sendable>(
+        _ script: @escaping @Sendable (TLSBuffers, SocketConnection) -> Found
+    ) async throws -> Found {
+        let found = NIOLockedValueBox<Found?>(nil)
         try await NotedConnection.run(buffer: 4_096) { pair in
             try await pair.call { socket in
                 let buffers = TLSBuffers(of: socket)
-                script(buffers, socket)
+                found.withLockedValue { $0 = script(buffers, socket) }
                 buffers.end()
             }
         }
+        return try #require(found.withLockedValue { $0 })
     }
 
     @Test func sent_output_is_given_back_after_a_whole_interval_without_use() async throws {
-        try await self.play { buffers, _ in
+        let counts: [Int] = try await self.play { buffers, _ in
             let output = Self.buffer()
             buffers.encrypted(output)
-            buffers.check()
-            #expect(Self.lost(of: output) == nil)
-            buffers.check()
-            #expect(Self.lost(of: output)?.count ?? 0 >= Self.size - Self.page)
+            return (0..<2).map { _ in
+                buffers.check()
+                return Self.lost(of: output).count
+            }
         }
+        #expect(counts[0] == 0 && counts[1] >= Self.size - Self.page)
     }
 
     @Test func output_that_waits_for_the_other_side_stays() async throws {
-        try await self.play { buffers, socket in
+        let (queued, lost) = try await self.play { buffers, socket in
             let output = Self.buffer()
             buffers.encrypted(output)
             socket.send(output)
             for _ in 0..<3 { buffers.check() }
-            #expect(socket.queuedBytes > 0 && Self.lost(of: output) == nil)
+            return (socket.queuedBytes, Self.lost(of: output))
         }
+        #expect(queued > 0 && lost.isEmpty)
     }
 
     @Test(arguments: [1, 4_096, 70_001]) func delivered_input_stays_and_the_rest_goes(count: Int) async throws {
-        try await self.play { buffers, _ in
+        let lost = try await self.play { buffers, _ in
             let input = Self.buffer(written: count)
             buffers.decrypted(input)
             for _ in 0..<2 { buffers.check() }
-            #expect((count..<count + Self.page).contains(Self.lost(of: input)?.lowerBound ?? 0))
+            return Self.lost(of: input)
         }
+        #expect((count..<count + Self.page).contains(lost.lowerBound))
     }
 
     @Test func buffers_that_the_library_uses_again_stay() async throws {
-        try await self.play { buffers, _ in
+        let (output, input) = try await self.play { buffers, _ in
             let (output, input) = (Self.buffer(), Self.buffer(written: 1))
             buffers.encrypted(output)
             buffers.decrypted(input)
             buffers.willEncrypt()
             buffers.willDecrypt()
             for _ in 0..<2 { buffers.check() }
-            #expect(Self.lost(of: output) == nil && Self.lost(of: input) == nil)
+            return (Self.lost(of: output), Self.lost(of: input))
         }
+        #expect(output.isEmpty && input.isEmpty)
     }
 
     @Test func only_a_large_message_has_pages_given_back_a_second_time() async throws {
-        try await self.play { buffers, _ in
-            for (written, isGivenBack) in [(100, true), (100, false), (Self.page + 1, true)] {
+        let wereGivenBack: [Bool] = try await self.play { buffers, _ in
+            [100, 100, Self.page + 1].map { written in
                 let output = Self.buffer(written: written)
                 buffers.encrypted(output)
                 for _ in 0..<2 { buffers.check() }
-                #expect((Self.lost(of: output) != nil) == isGivenBack)
+                return !Self.lost(of: output).isEmpty
             }
         }
+        #expect(wereGivenBack == [true, false, true])
     }
 }
