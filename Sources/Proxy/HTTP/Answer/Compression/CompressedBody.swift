@@ -13,7 +13,7 @@ final class CompressedBody {
 
     /// Nil until there is something to compress.
     private var encoder: (any BodyEncoder)?
-    /// Whether the lane counts an encoder for it. A body that has given that up is compressed in one go.
+    /// Whether the lane counts an encoder for it; a body that has given that up is compressed in one call.
     private var isReserved = true
     private let kind: CompressionLane.Kind
     private let lane: CompressionLane
