@@ -261,6 +261,11 @@ func configuration(_ yaml: String) throws -> Configuration {
             configuration.listeners[index].timeouts.idle = .seconds(600)
         }
     }
+    // The same goes for requests that a test keeps in a pool's queue.
+    for index in configuration.pools.indices
+    where configuration.pools[index].queue.timeout == Pool.Queue.defaults.timeout {
+        configuration.pools[index].queue.timeout = .seconds(600)
+    }
     return configuration
 }
 
