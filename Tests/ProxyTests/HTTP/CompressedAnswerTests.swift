@@ -125,24 +125,9 @@ import Testing
         }
     }
 
-    @Test func small_answers_of_a_round_share_one_encoder() throws {
+    @Test func small_answers_that_wait_are_all_compressed_and_share_one_encoder() throws {
         try self.play { stage in
-            // The first one uses up the turn, so that the others wait for the next round.
-            let sizes = [CompressionLane.turnMax] + Array(repeating: 2_000, count: 20)
-            let pairs = try sizes.map { _ in try self.ask(stage) }
-            for ((_, backend), size) in zip(pairs, sizes) {
-                backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
-                _ = backend.deliver()
-            }
-            #expect(stage.worker.exchangeCount >= 20)
-            stage.settle()
-            #expect(try pairs.allSatisfy { try self.payload($0.client).isWhole })
-            #expect(stage.worker.compression.spares.count == 1 && stage.worker.compression.heldBytes == 0)
-        }
-    }
-
-    @Test func small_answers_that_wait_for_their_turn_are_all_compressed() throws {
-        try self.play { stage in
+            // The first one uses up the turn, so that the others wait for later rounds.
             // With an encoder reserved for each, the memory for encoders would be used up before the last of them.
             let sizes = [CompressionLane.turnMax] + Array(repeating: 3_000, count: 400)
             let pairs = try sizes.map { _ in try self.ask(stage) }
