@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares Apus with HAProxy and nginx from Debian and Envoy from PyPI, side by side on this machine: CPU time, answers a second
 # and how long they take, in rounds in which each proxy gets the same load in turn; memory; heap allocations; what a cluster is
-# worth and what it costs. Absolute figures depend on the machine; ratios count. All cases take 25 minutes.
+# worth and what it costs. Absolute figures depend on the machine; ratios count. All cases take over half an hour.
 #
 #   Integration/bench.sh [CASE...]    measures all cases, or those named; `tcp` is short for all that begin with `tcp-`
 #   Integration/bench.sh --list       names them
