@@ -24,7 +24,7 @@ open class Connection: SocketSource {
 
     // MARK: Writing
 
-    /// Sends bytes at once, after all that was written before; what the kernel does not accept is queued.
+    /// Sends bytes after all that was written before, within this turn of the loop; what the kernel does not accept is queued.
     open func send(_ bytes: ByteBuffer) {
         self.enqueue(bytes)
         self.flush()

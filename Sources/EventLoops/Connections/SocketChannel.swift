@@ -138,8 +138,10 @@ final class SocketChannel: @unchecked Sendable {
 
     /// Completes the promises for bytes that the kernel has accepted.
     func settle() {
-        guard self.promises != nil, self.connectPromise == nil, !self.connection.isOutputBroken else { return }
+        guard self.promises != nil, self.connectPromise == nil else { return }
+        // Counting sends a held write, which may break the output.
         let taken = self.writtenCount - UInt64(self.connection.queuedBytes)
+        guard !self.connection.isOutputBroken else { return }
         while let first = self.promises?.first, first.end <= taken {
             self.promises?.removeFirst()
             first.promise.succeed(())

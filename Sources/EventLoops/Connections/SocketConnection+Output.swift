@@ -3,9 +3,14 @@ import Glibc
 import NIOCore
 
 /// The output of a socket: sent at once as far as the kernel accepts it, the rest when the kernel reports free buffer space.
+///
+/// While the loop serves events, a small write waits in its ``Outbox``. To the user that write is sent: whatever changes or
+/// counts the output calls ``sendHeld()`` first.
 extension SocketConnection {
     struct OutputState {
         var queue = OutputQueue()
+        /// The write that waits in the outbox; while there is one, the queue is empty.
+        var held: Outbox.Place = 0..<0
         /// Whether the kernel is asked to report free buffer space.
         var isRoomWatched = false
         /// Whether the kernel's buffer was full at the last attempt to send.
@@ -32,6 +37,7 @@ extension SocketConnection {
 
     /// Sends bytes without queueing them, if the kernel accepts all.
     func sendNow(_ bytes: ByteBuffer) {
+        self.sendHeld()
         guard self.takesOutput, self.output.queue.isEmpty, !self.output.isFull, !self.isConnecting else {
             self.enqueue(bytes)
             self.flush()
@@ -39,23 +45,64 @@ extension SocketConnection {
         }
         guard bytes.readableBytes > 0 else { return }
         self.output.owesAcknowledgement = false
-        let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
-        let sent = bytes.withUnsafeReadableBytes { Glibc.send(self.socket, $0.baseAddress, $0.count, flags) }
-        guard sent < bytes.readableBytes else { return }
+        bytes.withUnsafeReadableBytes { raw in
+            if let place = self.loop.outbox.hold(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
+                self.output.held = place
+            } else if let sent = self.sendOnce(raw) {
+                var rest = bytes
+                rest.moveReaderIndex(forwardBy: sent)
+                self.queueRest(rest)
+            }
+        }
+    }
+
+    /// Sends the write that waits in the outbox, if there is one.
+    @inline(__always)
+    func sendHeld() {
+        if !self.output.held.isEmpty { self.sendFromOutbox() }
+    }
+
+    private func sendFromOutbox() {
+        let raw = self.loop.outbox.bytes(at: self.output.held)
+        self.output.held = 0..<0
+        if let sent = self.sendOnce(raw) { self.queueRest(ByteBuffer(bytes: raw[sent...])) }
+    }
+
+    /// Offers bytes to the kernel; returns how many it has accepted where a rest has to be queued, else nil.
+    private func sendOnce(_ raw: UnsafeRawBufferPointer) -> Int? {
+        let sent = Glibc.send(self.socket, raw.baseAddress, raw.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
+        guard sent < raw.count else { return nil }
         guard sent >= 0 || errno == EAGAIN || errno == EINTR else {
             self.outputBroke(errno, "send")
-            return
+            return nil
         }
-        var rest = bytes
-        rest.moveReaderIndex(forwardBy: max(0, sent))
+        return max(0, sent)
+    }
+
+    private func queueRest(_ rest: ByteBuffer) {
         self.output.queue.append(rest, isSlow: false)
         self.waitForRoom()
     }
 
+    /// Moves the queued bytes to the outbox; returns whether that takes them.
+    func holdQueued() -> Bool {
+        guard self.output.ending == .none,
+            let place = self.loop.outbox.hold(
+                self.output.queue.byteCount,
+                of: self,
+                fill: { self.output.queue.take(into: $0) }
+            )
+        else { return false }
+        self.output.held = place
+        self.output.owesAcknowledgement = false
+        return true
+    }
+
     /// Sends a part of a file as far as the kernel accepts it, without copying it.
     func sendNow(_ file: OpenFile, _ part: Range<Int>) -> FileSending {
-        guard self.takesOutput, !self.isConnecting else { return .full }
         self.flush()
+        self.sendHeld()
+        guard self.takesOutput, !self.isConnecting else { return .full }
         guard self.output.queue.isEmpty, !self.output.isFull else { return self.takeNoMore() }
         var offset = off_t(part.lowerBound)
         let sent = sendfile(self.socket, file.descriptor, &offset, part.count)
@@ -154,6 +201,7 @@ extension SocketConnection {
         self.output.isOver = true
         self.isOutputBroken = true
         self.output.queue.removeAll()
+        self.output.held = 0..<0
         self.input.isReadable = true
         self.input.mayReadLess = true
         // The user must not wait for free space, which will never come.

@@ -174,21 +174,25 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package override func send(_ file: OpenFile, _ part: Range<Int>) -> FileSending { self.sendNow(file, part) }
 
     package override func enqueue(_ bytes: ByteBuffer) {
+        self.sendHeld()
         guard self.takesOutput else { return }
         self.output.queue.append(bytes, isSlow: self.output.isFull)
         if self.output.isFull { self.lookAtQueue() }
     }
 
     package override func flush() {
-        if self.needsFlush { self.sendQueued() }
+        if self.needsFlush, !self.holdQueued() { self.sendQueued() }
     }
 
     package override var needsFlush: Bool { !self.output.queue.isEmpty && !self.output.isFull && !self.isConnecting }
 
-    package override var queuedBytes: Int { self.output.queue.byteCount }
+    package override var queuedBytes: Int {
+        self.sendHeld()
+        return self.output.queue.byteCount
+    }
 
     package override var untakenBytes: Int {
-        self.output.queue.byteCount + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
+        self.queuedBytes + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
     }
 
     package override var isUnreachable: Bool { self.socket >= 0 && StreamSocket.isUnanswered(self.socket) }
@@ -196,6 +200,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     // MARK: The end
 
     package override func endOutput() {
+        self.sendHeld()
         guard self.takesOutput else {
             if self.output.isOver, !self.isOutputBroken { self.tellLater(.outputEnd) }
             return
@@ -206,6 +211,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func closeWhenSent() {
+        self.sendHeld()
         guard !self.output.isOver else {
             self.close()
             return
@@ -222,6 +228,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func close(isOrderly: Bool) {
+        self.sendHeld()
         guard self.socket >= 0 else { return }
         self.loop.close(self.socket)
         self.socket = -1
@@ -231,6 +238,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func reset() {
+        self.sendHeld()
         if self.socket >= 0 { StreamSocket.resetOnClose(self.socket) }
         self.close()
     }

@@ -54,6 +54,7 @@ package final class SocketLoop: @unchecked Sendable {
     private var isServingEvents = false
     /// The receive buffers of all connections.
     let input = InputBuffers()
+    let outbox = Outbox()
     private var isEnding = false
     /// All that had come by this time has been read, so no deadline up to then can be late by the loop's own fault.
     private var servedTime = NIODeadline.uptimeNanoseconds(0)
@@ -277,20 +278,30 @@ package final class SocketLoop: @unchecked Sendable {
         guard count > 0 || !unfinished.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds
         self.isServingEvents = true
+        self.outbox.open()
         for index in 0..<max(0, count) {
             let event = self.events[index]
             if event.data != Self.bellName {
                 self.table.source(named: event.data)?.becameReady(SocketEvents(rawValue: event.events), now: now)
+                self.outbox.sendIfDue()
             } else {
                 var rings: UInt64 = 0
                 _ = read(self.bell, &rings, MemoryLayout<UInt64>.size)
             }
         }
-        // A source that also had an event was already called in this turn.
-        for source in unfinished where !source.isUnfinished { source.becameReady([], now: now) }
+        self.resume(unfinished, now: now)
         self.isServingEvents = false
         self.serveRecalled(now: now)
+        self.outbox.close()
         self.turnEnded()
+    }
+
+    /// Calls sources that have asked to go on, but for those that have asked again meanwhile.
+    private func resume(_ sources: [SocketSource], now: UInt64) {
+        for source in sources where !source.isUnfinished {
+            source.becameReady([], now: now)
+            self.outbox.sendIfDue()
+        }
     }
 
     /// Calls the sources that asked for it while events were served; what these ask for waits for the next turn.
@@ -298,7 +309,7 @@ package final class SocketLoop: @unchecked Sendable {
         guard !self.recalled.isEmpty else { return }
         let recalled = self.recalled.take()
         for source in recalled { source.isUnfinished = false }
-        for source in recalled where !source.isUnfinished { source.becameReady([], now: now) }
+        self.resume(recalled, now: now)
         self.recalled.giveBack(recalled)
     }
 
