@@ -73,6 +73,12 @@ open class Connection: SocketSource {
     /// A host that is alive still acknowledges the kernel's window probes, even if its program does not read.
     open var isUnreachable: Bool { false }
 
+    /// Has the last packet of the TCP handshake wait for the first bytes beyond this turn of the loop, or sends it now.
+    ///
+    /// The other end learns of the connection only by that packet. The user may ask for the wait when it is told that the
+    /// connection is open, and has to end it.
+    package func holdHandshake(_ isHeld: Bool) {}
+
     // MARK: Reading
 
     /// Requests one delivery of received bytes, and of the end of the input if that follows.

@@ -21,6 +21,8 @@ extension SocketConnection {
         var isOver = false
         /// Whether the last packet of the handshake still waits for bytes, as it does after ``StreamSocket/connect(to:)``.
         var owesAcknowledgement = false
+        /// Whether the user wants it to wait; see ``Connection/holdHandshake(_:)``.
+        var holdsHandshake = false
     }
 
     /// What follows all written bytes.

@@ -107,9 +107,15 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// The kernel would hold it back for 200 ms, which delays a backend that speaks first. `mayWait`: Whether to try again at the
     /// end of this turn instead, since the user may still read the first bytes from its client.
     private func endHandshake(mayWait: Bool) {
+        guard self.output.owesAcknowledgement, !self.output.holdsHandshake, self.socket >= 0 else { return }
         guard !mayWait else { return self.loop.continueSoon(self) }
         self.output.owesAcknowledgement = false
         StreamSocket.delayAcknowledgements(of: self.socket, false)
+    }
+
+    package override func holdHandshake(_ isHeld: Bool) {
+        self.output.holdsHandshake = isHeld
+        self.endHandshake(mayWait: false)
     }
 
     // MARK: Events
@@ -121,7 +127,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         let wasConnecting = self.isConnecting
         if wasConnecting, !self.isConnected(events) { return }
         if events.contains(.writable) { self.roomCame() }
-        if self.output.owesAcknowledgement, self.socket >= 0 { self.endHandshake(mayWait: wasConnecting) }
+        self.endHandshake(mayWait: wasConnecting)
         self.readOn()
         if self.hasError, !self.input.isAwaited || self.input.isOver { self.findError() }
         if !self.untold.isEmpty { self.tell() }

@@ -25,6 +25,8 @@ final class LoopBackend: @unchecked Sendable {
     var streamLimit: Int?
     /// How often all connections to it became outdated; a connection of another generation is not kept.
     private(set) var generation: UInt32 = 0
+    /// Whether it has ever sent bytes on a TCP stream before the client did; nil until it has sent any.
+    var speaksFirst: Bool?
     /// Whether exchanges were last told to leave it, since it is down.
     var isLeft = false
     /// Whether its streams were last told to end.

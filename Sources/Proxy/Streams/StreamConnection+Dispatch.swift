@@ -191,10 +191,26 @@ extension StreamConnection {
             self.passed(held.readableBytes, from: .client)
             upstream.connection.enqueue(held)
         }
-        self.listenForSilence(now: now)
+        if backend.speaksFirst == false, upstream.tls == nil, !upstream.connection.needsFlush {
+            upstream.connection.holdHandshake(true)
+            self.arm(.firstBytes, now: now, after: Self.firstBytesTime)
+        } else {
+            self.listenForSilence(now: now)
+        }
         upstream.connection.flush()
         self.perform(action, now: now)
         client.readOn()
+    }
+
+    /// Nanoseconds for which a backend that has always let its clients speak first hears nothing of a silent client.
+    ///
+    /// The handshake's last packet then carries the client's first bytes, and the backend is woken once instead of twice.
+    private static let firstBytesTime: UInt64 = 10_000_000
+
+    /// Ends the handshake with the backend, unless the client's bytes have done that.
+    func stopAwaitingFirstBytes(now: UInt64) {
+        self.upstream?.connection.holdHandshake(false)
+        self.listenForSilence(now: now)
     }
 
     /// An address of the backend has accepted the connection; the handshake has the rest of the time.

@@ -17,6 +17,8 @@ final class StreamConnection: TimedObject, PoolClient {
         case room
         /// The connection to a backend, its handshake included.
         case connecting
+        /// The client's first bytes, for which the end of the handshake with the backend waits.
+        case firstBytes
         /// The next check for activity.
         case silence
         /// The end of a side that still sends when the other one is gone.
@@ -96,7 +98,10 @@ final class StreamConnection: TimedObject, PoolClient {
         case .client:
             self.record.received(count)
         case .backend:
-            if self.record.bytesOut == 0, let backend = self.backend { self.pool?.recordSuccess(backend: backend) }
+            if self.record.bytesOut == 0, let backend = self.backend {
+                self.pool?.recordSuccess(backend: backend)
+                if backend.speaksFirst != true { backend.speaksFirst = self.record.bytesIn == 0 }
+            }
             self.record.sent(count)
         }
     }
@@ -129,6 +134,7 @@ final class StreamConnection: TimedObject, PoolClient {
         case .arrival: self.arrivalIsLate(now: now)
         case .room: self.end(.queueTimeout)
         case .connecting: self.backendIsLate(now: now)
+        case .firstBytes: self.stopAwaitingFirstBytes(now: now)
         case .silence: self.lookForSilence(now: now)
         case .lingering: self.endLingering(now: now)
         }
