@@ -9,8 +9,8 @@ import NIOPosix
 ///
 /// Confined to its event loop.
 final class LoopPool: @unchecked Sendable {
-    /// The event loop that owns this pool, and so outlives it.
-    unowned(unsafe) let worker: Worker
+    /// The event loop that owns this pool.
+    let worker: Worker
     let shared: PoolShared
     let settings: PoolSettings
     /// The newest snapshot; replaced whole by ``publish(_:)``.
