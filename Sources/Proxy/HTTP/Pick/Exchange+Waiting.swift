@@ -71,20 +71,15 @@ extension Exchange: PoolClient {
         {
             return .backend(lease)
         }
-        guard var session = self.session else {
+        guard let session = self.session else {
             return pool.acquire(key: self.hashKey, tried: self.tried, now: now)
         }
-        let pick = session.acquire(from: pool, key: self.hashKey, tried: self.tried, now: now)
-        self.session = session
-        return pick
+        return session.acquire(from: pool, key: self.hashKey, tried: self.tried, now: now)
     }
 
     /// Acquires a slot for which no request in the queue waits; see ``Session/acquireReserved(from:tried:now:)``.
     func acquireReserved(from pool: LoopPool, now: UInt64) -> Lease? {
-        guard var session = self.session else { return nil }
-        let lease = session.acquireReserved(from: pool, tried: self.tried, now: now)
-        self.session = session
-        return lease
+        self.session?.acquireReserved(from: pool, tried: self.tried, now: now)
     }
 
     /// Waits in the pool's queue, where that has room.

@@ -8,7 +8,9 @@ import Routing
 import Statistics
 
 /// The session that a request belongs to, in a pool with sticky cookies: its requests go to the same backend.
-struct Session {
+///
+/// A class, since Swift copies and destroys a large optional struct field by field even where it is nil.
+final class Session {
     /// What was read from the request's cookies.
     private(set) var cookies: StickySession
     /// The session's backend, even when it leaves the pool's list.
@@ -60,7 +62,7 @@ struct Session {
     /// Picks a backend: the session's own as long as it can have the request, else another.
     ///
     /// `key`: The request's, by which a pool that hashes chooses another one.
-    mutating func acquire(from pool: LoopPool, key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
+    func acquire(from pool: LoopPool, key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         if let home = self.home {
             switch pool.acquire(session: home, tried: tried, now: now) {
             case .backend(let lease):
@@ -80,7 +82,7 @@ struct Session {
     /// Acquires a slot at the session's backend where that takes no new work.
     ///
     /// The requests in the pool's queue do not wait for such a backend, so this one need not queue up behind them.
-    mutating func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
+    func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
         guard let home = self.home, let index = home.index, !pool.present.table.takesNewWork(index),
             case .backend(let lease) = pool.acquire(session: home, tried: tried, now: now)
         else { return nil }
@@ -88,14 +90,13 @@ struct Session {
         return lease
     }
 
-    /// The session in the pool that a reload has put in the place of its own; nil where that has none.
+    /// Moves the session to the pool that a reload has put in the place of its own; returns nil where that has no sessions.
     func moved(to successor: LoopPool) -> Session? {
         guard successor.roster.sticky != nil else { return nil }
         guard let home = self.home else { return self }
-        var session = self
-        session.home = successor.backends.first { $0.shared === home.shared }
-        if session.home == nil { session.cookies.result = .removed }
-        return session
+        self.home = successor.backends.first { $0.shared === home.shared }
+        if self.home == nil { self.cookies.result = .removed }
+        return self
     }
 
     /// Adds the session's cookie to an answer's head, which begins at `start`, unless the client has it already.
