@@ -3,7 +3,9 @@ import Base
 import HTTPWire
 
 /// A route with its conditions in the form a request is compared with: bytes and compiled expressions.
-struct CompiledRoute: Sendable {
+///
+/// A class, so that looking at one counts one reference and not one for each condition. Nothing changes after `init`.
+final class CompiledRoute: @unchecked Sendable {
     /// A condition on one header field or cookie.
     struct ValueCondition: Sendable {
         enum Place: Sendable {

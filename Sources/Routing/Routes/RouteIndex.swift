@@ -50,21 +50,20 @@ struct RouteIndex: Sendable {
 
     /// Adds the lists of all routes that a path may lead to; each part of it is hashed once for all patterns.
     private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteLists.Walk) {
-        var (looksUp, depthMax) = (false, -1)
+        var (hasExact, depthMax) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in
             walk.add(self.tables[pattern].always, of: self.lists)
             guard let paths = self.tables[pattern].paths else { return }
-            looksUp = true
+            hasExact = hasExact || !paths.exact.isEmpty
             depthMax = max(depthMax, paths.depthMax)
         }
-        guard looksUp else { return }
         func add(_ key: ByteTable.Key, _ table: (PathTable.Paths) -> ByteTable) {
             self.hosts.forEach(from: pattern) { pattern in
                 guard let list = self.tables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
                 walk.add(list, of: self.lists)
             }
         }
-        add(ByteTable.Key(path)) { $0.exact }
+        if hasExact { add(ByteTable.Key(path)) { $0.exact } }
         guard depthMax >= 0, path.first == UInt8(ascii: "/") else { return }
         var depth = 0
         // The prefix `/` is the empty key, found at the first slash.
