@@ -17,6 +17,10 @@ final class InputBuffers {
 
     private let allocator = ByteBufferAllocator()
     private var large: ByteBuffer
+    /// The bytes of ``large``, which stay where they are until it is lent.
+    private var largeMemory: UnsafeMutableRawPointer?
+    /// Whether somebody else may use ``large``; also before the first read.
+    private var isLargeLent: Bool = true
     private var small: ByteBuffer
     private var spare: [ByteBuffer] = []
 
@@ -36,20 +40,27 @@ final class InputBuffers {
 
     /// Reads from a socket once.
     func receive(from socket: CInt) -> Received {
-        if self.large.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
-        var (count, code): (Int, CInt) = (0, 0)
-        self.large.writeWithUnsafeMutableBytes(minimumWritableBytes: 0) { memory in
-            count = recv(socket, memory.baseAddress, Self.size, CInt(MSG_DONTWAIT))
-            if count < 0 { code = errno }
-            return max(0, count)
+        if self.isLargeLent { self.renewLarge() }
+        let count = recv(socket, self.largeMemory, Self.size, CInt(MSG_DONTWAIT))
+        guard count > 0 else { return count == 0 ? .end : .failure(errno) }
+        guard count <= Self.copiedMax else {
+            self.isLargeLent = true
+            self.large.moveWriterIndex(to: count)
+            return .bytes(self.large)
         }
-        guard count > 0 else { return count == 0 ? .end : .failure(code) }
-        guard count <= Self.copiedMax else { return .bytes(self.large) }
-        if self.small.modifyIfUniquelyOwned({ $0.clear() }) == nil {
+        let bytes = UnsafeRawBufferPointer(start: self.largeMemory, count: count)
+        if self.small.modifyIfUniquelyOwned({ $0.moveWriterIndex(to: $0.setBytes(bytes, at: 0)) }) == nil {
             self.small = self.allocator.buffer(capacity: Self.copiedMax)
+            self.small.writeBytes(bytes)
         }
-        _ = self.large.withUnsafeReadableBytes { self.small.writeBytes($0) }
         return .bytes(self.small)
+    }
+
+    /// Provides a large buffer that nobody else uses.
+    private func renewLarge() {
+        if self.large.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
+        self.largeMemory = self.large.withVeryUnsafeMutableBytes(\.baseAddress)
+        self.isLargeLent = false
     }
 
     /// Replaces the large buffer, because somebody still uses its contents.
