@@ -52,10 +52,9 @@ struct Entrance: Sendable {
         if let router = listener.settings.streamRouter {
             StreamConnection.begin(on: client, entrance: self, router: router)
         } else {
-            let connection = ClientConnection(worker: self.worker, listener: listener)
-            connection.begin(on: client)
-            client.open()
-            connection.connected()
+            ClientConnection(worker: self.worker, listener: listener).begin(on: client)
         }
+        client.open()
+        client.user?.connected()
     }
 }

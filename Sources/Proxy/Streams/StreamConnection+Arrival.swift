@@ -10,20 +10,18 @@ import Routing
 /// What comes before the client's own bytes: a PROXY header, the ClientHello where routes depend on it, and the handshake of a
 /// listener that speaks TLS.
 extension StreamConnection {
-    /// Serves a client's connection, which is established; on its event loop.
+    /// Serves a client's connection from when it reports that it is open; on its event loop.
     ///
     /// - Parameters:
     ///   - connection: The connection, which has no user yet.
     ///   - entrance: Its listener on this event loop.
     ///   - router: The listener's routes.
-    static func begin(on connection: SocketConnection, entrance: Entrance, router: StreamRouter) {
+    static func begin(on connection: Connection, entrance: Entrance, router: StreamRouter) {
         let stream = StreamConnection(worker: entrance.worker, listener: entrance.listener)
         let fronts = entrance.listener.settings.acceptProxy
         stream.meet(connection, tls: nil)
         if !fronts.isEmpty, fronts.contains(stream.source.address) { stream.arrivals.append(.introduction) }
         if router.looksAtHello { stream.arrivals.append(.hello) }
-        connection.open()
-        stream.client?.connected()
     }
 
     /// Adds the handlers of a client's connection whose TLS ends here; on its event loop, before it is active.
@@ -64,13 +62,13 @@ extension StreamConnection {
         self.worker.clients.slots.acquireAnyway()
         self.listener.metrics.connections += 1
         self.listener.metrics.accepted &+= 1
-        self.record.started = NIODeadline.now().uptimeNanoseconds
+        self.record.started = self.worker.now
         let place = connection.remotePlace
         self.source = RequestClient(address: place?.address, port: place?.port ?? 0, isSecure: tls != nil)
     }
 
     func opened(_ side: StreamSide) {
-        let now = NIODeadline.now().uptimeNanoseconds
+        let now = self.worker.now
         switch side.side {
         case .client: if self.arrivals.first == .introduction || self.isLetIn(now: now) { self.awaitNext(now: now) }
         case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendAccepted(now: now) }
@@ -150,7 +148,7 @@ extension StreamConnection {
     private func arrived(_ arrival: Arrival) {
         guard self.machine.phase == .arriving, self.arrivals.first == arrival else { return }
         self.arrivals.removeFirst()
-        let now = NIODeadline.now().uptimeNanoseconds
+        let now = self.worker.now
         if arrival != .introduction || self.isLetIn(now: now) { self.awaitNext(now: now) }
     }
 
@@ -184,7 +182,7 @@ extension StreamConnection {
         }
         tls.isEstablished = true
         guard side.side == .client else {
-            self.connected(side, now: NIODeadline.now().uptimeNanoseconds)
+            self.connected(side, now: self.worker.now)
             return
         }
         if let tls = self.clientTLS { self.listener.handshakes.remove(tls) }

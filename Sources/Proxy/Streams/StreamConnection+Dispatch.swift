@@ -63,7 +63,7 @@ extension StreamConnection {
 
     func retryPick() -> Bool {
         guard let pool = self.pool, self.isWaiting else { return true }
-        let now = NIODeadline.now().uptimeNanoseconds
+        let now = self.worker.now
         switch pool.acquire(key: self.hashKey, tried: self.tried, now: now) {
         case .backend(let lease):
             pool.dequeue(self)
@@ -86,7 +86,7 @@ extension StreamConnection {
         }
         self.tried = TriedBackends()
         self.backend = nil
-        self.use(successor, now: NIODeadline.now().uptimeNanoseconds)
+        self.use(successor, now: self.worker.now)
     }
 
     // MARK: Connecting

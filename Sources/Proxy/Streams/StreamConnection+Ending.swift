@@ -60,7 +60,7 @@ extension StreamConnection {
             self.end(.clientGone)
             return
         }
-        let now = NIODeadline.now().uptimeNanoseconds
+        let now = self.worker.now
         let action = self.machine.ended(side.side, isEarly: self.isEarly(now: now))
         if action == .retry {
             self.partWithUpstream()
@@ -71,7 +71,7 @@ extension StreamConnection {
     }
 
     func closed(_ side: StreamSide) {
-        let now = NIODeadline.now().uptimeNanoseconds
+        let now = self.worker.now
         let wasConnecting = self.machine.phase == .connecting
         var failure = side.failure
         if side.side == .client {

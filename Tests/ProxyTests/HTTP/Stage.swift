@@ -141,8 +141,16 @@ final class Stage {
 
     /// A client connects.
     func client(to listener: Int = 0) throws -> Wire {
-        let wire = Wire()
-        ClientConnection(worker: self.worker, listener: self.worker.listeners[listener]).begin(on: wire)
+        let (wire, listener) = (Wire(), self.worker.listeners[listener])
+        if let router = listener.settings.streamRouter {
+            StreamConnection.begin(
+                on: wire,
+                entrance: Entrance(worker: self.worker, listener: listener),
+                router: router
+            )
+        } else {
+            ClientConnection(worker: self.worker, listener: listener).begin(on: wire)
+        }
         self.wires.append(wire)
         wire.open()
         return wire
