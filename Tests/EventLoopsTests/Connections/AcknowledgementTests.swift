@@ -91,4 +91,25 @@ import Testing
         #expect(try await packets.futureResult.get() == 2)
         try await loop.shutdownGracefully()
     }
+
+    @Test func a_held_handshake_ends_when_its_user_says_so() async throws {
+        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
+        defer { listener.close() }
+        let (loop, notes) = (try SocketLoop.start(), ConnectionNotes())
+        let seen = loop.makePromise(of: (wasOwed: Bool, packets: UInt32).self)
+        try await loop.submit {
+            let connection = SocketConnection(to: listener.localAddress, on: loop)
+            connection.user = notes
+            notes.whenConnected = {
+                connection.holdHandshake(true)
+                loop.execute {
+                    let wasOwed = connection.output.owesAcknowledgement
+                    connection.holdHandshake(false)
+                    seen.succeed((wasOwed, Self.packets(of: connection.socket)))
+                }
+            }
+        }.get()
+        #expect(try await seen.futureResult.get() == (true, 2))
+        try await loop.shutdownGracefully()
+    }
 }

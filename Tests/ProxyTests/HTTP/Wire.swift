@@ -16,6 +16,8 @@ final class Wire: Connection {
     private(set) var isOutputEnded = false
     /// Whether the connection is closed.
     private(set) var isClosed = false
+    /// Whether the node has the end of the handshake wait for its first bytes.
+    private(set) var isHandshakeHeld: Bool = false
     /// Whether the connection is established.
     private var isOpen = false
     private var failure: (any Error)?
@@ -138,6 +140,8 @@ final class Wire: Connection {
         self.unsent = []
         if self.closesWhenSent { self.close() }
     }
+
+    override func holdHandshake(_ isHeld: Bool) { self.isHandshakeHeld = isHeld }
 
     override func read() { self.isAsked = true }
 
