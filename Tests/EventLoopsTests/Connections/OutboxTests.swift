@@ -1,0 +1,133 @@
+import Glibc
+import NIOCore
+import Testing
+
+@testable import EventLoops
+
+/// Small writes that are held while an event loop serves its events.
+@Suite(.timeLimit(.minutes(3))) struct OutboxTests {
+    /// What a user may do behind a write that is held.
+    enum Sequel: CaseIterable, Sendable {
+        case smallWrite, largeWrite, flushedWrite, close, closeWhenSent, endOutput, reset
+
+        /// The bytes that it sends.
+        var bytes: [UInt8] {
+            switch self {
+            case .smallWrite, .flushedWrite: Array("more".utf8)
+            case .largeWrite: Array(repeating: 7, count: Outbox.writeMax + 1)
+            case .close, .closeWhenSent, .endOutput, .reset: []
+            }
+        }
+
+        func perform(on connection: SocketConnection) {
+            switch self {
+            case .smallWrite, .largeWrite: connection.send(ByteBuffer(bytes: self.bytes))
+            case .flushedWrite:
+                connection.enqueue(ByteBuffer(bytes: self.bytes))
+                connection.flush()
+            case .close: connection.close()
+            case .closeWhenSent: connection.closeWhenSent()
+            case .endOutput: connection.endOutput()
+            case .reset: connection.reset()
+            }
+        }
+    }
+
+    /// The bytes of a write that differs from those before and behind it.
+    private static func write(_ number: Int, count: Int) -> [UInt8] {
+        (0..<count).map { UInt8(truncatingIfNeeded: $0 &+ 7 &* number) }
+    }
+
+    @Test(arguments: [true, false])
+    func a_small_write_is_sent_behind_the_events_of_its_turn(isFlushed: Bool) async throws {
+        try await NotedConnection.run { pair in
+            let peer = pair.peer
+            try await pair.serve([
+                { connection in
+                    let bytes = ByteBuffer(string: "first")
+                    if isFlushed { connection.enqueue(bytes) } else { connection.send(bytes) }
+                    connection.flush()
+                },
+                { connection in #expect(!connection.output.held.isEmpty && !hasBytes(peer)) },
+            ])
+            #expect(pair.hear(5) == Array("first".utf8))
+        }
+    }
+
+    @Test func a_slow_event_ends_the_wait() async throws {
+        try await NotedConnection.run { pair in
+            try await pair.serve([
+                { $0.send(ByteBuffer(string: "first")) },
+                { _ in usleep(UInt32(2 * Outbox.delayMax / 1_000)) },
+                { #expect($0.output.held.isEmpty) },
+            ])
+            #expect(pair.hear(5) == Array("first".utf8))
+        }
+    }
+
+    @Test(arguments: Sequel.allCases)
+    func a_held_write_comes_before_all_that_follows(sequel: Sequel) async throws {
+        try await NotedConnection.run { pair in
+            try await pair.serve([
+                {
+                    $0.send(ByteBuffer(string: "first"))
+                    sequel.perform(on: $0)
+                }
+            ])
+            #expect(pair.hear(5 + sequel.bytes.count) == Array("first".utf8) + sequel.bytes)
+        }
+    }
+
+    /// The writes fill the outbox several times; with a small buffer the kernel refuses some that were held, in whole or in part.
+    @Test(arguments: [nil, 8_192] as [CInt?])
+    func many_writes_arrive_whole_and_in_order(buffer: CInt?) async throws {
+        let writes = (0..<60).map { Self.write($0, count: Outbox.writeMax - $0) }
+        try await NotedConnection.run(buffer: buffer) { pair in
+            try await pair.serve([{ for write in writes { $0.send(ByteBuffer(bytes: write)) } }])
+            let all = Array(writes.joined())
+            #expect(pair.hear(all.count) == all)
+        }
+    }
+
+    /// A connection with TLS is closed as soon as nothing is queued.
+    @Test func bytes_that_the_kernel_refuses_count_as_queued() async throws {
+        try await NotedConnection.run(buffer: 8_192) { pair in
+            try await pair.serve([
+                { connection in
+                    let bytes = Self.write(0, count: Outbox.writeMax)
+                    while send(connection.socket, bytes, bytes.count, CInt(MSG_DONTWAIT)) > 0 {}
+                    connection.send(ByteBuffer(bytes: bytes))
+                    let queued = connection.queuedBytes
+                    #expect(connection.output.held.isEmpty && queued == connection.output.queue.byteCount)
+                }
+            ])
+        }
+    }
+}
+
+private func hasBytes(_ socket: CInt) -> Bool {
+    var byte: UInt8 = 0
+    return recv(socket, &byte, 1, CInt(MSG_DONTWAIT) | CInt(MSG_PEEK)) > 0
+}
+
+/// Calls a closure when its event loop serves it.
+private final class Step: SocketSource {
+    private let body: () -> Void
+
+    init(_ body: @escaping () -> Void) { self.body = body }
+
+    override func becameReady(_ events: SocketEvents, now: UInt64) { self.body() }
+}
+
+extension NotedConnection {
+    /// Calls functions of the connection in one turn of its loop, each step as an event of its own.
+    fileprivate func serve(_ steps: [@Sendable (SocketConnection) -> Void]) async throws {
+        let (loop, notes) = (self.loop, self.notes)
+        let served = loop.makePromise(of: Void.self)
+        loop.execute {
+            for step in steps { loop.continueNextTurn(Step { notes.call(step) }) }
+            loop.continueNextTurn(Step { served.succeed() })
+        }
+        try await served.futureResult.get()
+    }
+}
