@@ -25,7 +25,9 @@ final class LoopBackend: @unchecked Sendable {
     var streamLimit: Int?
     /// How often all connections to it became outdated; a connection of another generation is not kept.
     private(set) var generation: UInt32 = 0
-    /// Whether it has ever sent bytes on a TCP stream before the client did; nil until it has sent any.
+    /// Whether it has ever sent bytes on a TCP stream before the client did.
+    ///
+    /// Nil until it has sent any, and after a stream on which it sent none.
     var speaksFirst: Bool?
     /// Whether exchanges were last told to leave it, since it is down.
     var isLeft = false

@@ -257,6 +257,8 @@ extension StreamConnection {
     /// Gives the slot at the backend back.
     func endLease() {
         guard let lease = self.lease.take() else { return }
+        // The backend may be closing connections as it accepts them; it can be replaced only before the client's bytes are sent.
+        if self.record.bytesOut == 0, self.backend?.speaksFirst == false { self.backend?.speaksFirst = nil }
         self.record.counter?.open -= 1
         self.record.counter = nil
         _ = consume lease

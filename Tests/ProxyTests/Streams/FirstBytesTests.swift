@@ -55,6 +55,15 @@ import Testing
         #expect(try !Self.stream(on: stage).backend.isHandshakeHeld)
     }
 
+    @Test func it_does_not_wait_at_a_backend_that_has_closed_without_an_answer() throws {
+        let stage = try Self.stage()
+        defer { stage.end() }
+        try Self.ask(on: stage)
+        try Self.stream(on: stage).backend.finish()
+        stage.settle()
+        #expect(try !Self.stream(on: stage).backend.isHandshakeHeld)
+    }
+
     @Test func a_proxy_header_does_not_wait() throws {
         let stage = try Self.stage(", send_proxy: v1")
         defer { stage.end() }
