@@ -9,6 +9,7 @@
 #
 #   --peers NAME,...    compares with these: haproxy, nginx, envoy; default all, with --quick haproxy,nginx; and earlier, which
 #                       is the Apus that APUS_OLD names
+#   --slices            lets the proxies of a round take turns every 50 ms: CPU times compare more exactly, latencies are left out
 #   --limit RATIO       fails when Apus took more than RATIO times the CPU time of another proxy
 #
 #   APUS                the program to measure; default: built from this repository
@@ -158,11 +159,12 @@ select_peers() {
     [[ -n ${PEERS// /} ]] || die "--peers needs names, such as haproxy,nginx"
 }
 
-QUICK='' LIMIT='' PEERS='' SELECTED=()
+QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
         --quick) QUICK=yes ;;
+        --slices) SLICES=yes ;;
         --peers)
             select_peers "${2:-}"
             shift

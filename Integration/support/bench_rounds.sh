@@ -28,9 +28,11 @@ compare() {
         "$1" 1 "$PROXY_ADDRESS" "${@:2}" >/dev/null || true
     done
     for ((round = 1; round <= ROUNDS; round++)); do
-        for proxy in "${proxies[@]}"; do
-            measure "$round" "$proxy" "${pids[$proxy]}" "${addresses[$proxy]}" "$@"
-        done
+        if [[ -n $SLICES && $1 != constant_load ]]; then
+            measure_in_slices "$round" "$@"
+        else
+            for proxy in "${proxies[@]}"; do measure "$round" "$proxy" "$@"; done
+        fi
         log "$CASE, round $round of $ROUNDS, a second: $(tail -n "${#proxies[@]}" "$RESULTS/measurements" |
             awk '{ printf "%s %d  ", $3, $4 / $5 }')"
         # The next round begins with another proxy, so that the order differs from round to round.
@@ -46,19 +48,67 @@ resident_of_all() {
     for pid in $(with_children "$1"); do resident "$pid"; done | awk '{ sum += $1 } END { print sum }'
 }
 
-# Runs a load once and appends a line to the measurements: measure ROUND PROXY PID ADDRESS LOAD [ARGUMENT...]
+# The following functions use `proxies`, `pids` and `addresses` of compare.
+
+# CPU time of a proxy and its workers so far, its own and the kernel's: ticks_of PROXY
+ticks_of() {
+    local all
+    mapfile -t all < <(with_children "${pids[$1]}")
+    cpu_ticks "${all[@]}"
+}
+
+# Runs a load once: measure ROUND PROXY LOAD [ARGUMENT...]
 measure() {
-    local before after pids result count seconds failed half most nearly_all
-    mapfile -t pids < <(with_children "$3")
-    before=$(cpu_ticks "${pids[@]}")
-    result=$("$5" "$SECONDS_EACH" "$4" "${@:6}") || die "$CASE, $2: the load failed: $(tail -n 8 "$WORK/load.log")"
-    after=$(cpu_ticks "${pids[@]}")
-    read -r count seconds failed half most nearly_all <<<"$result"
+    local before result
+    before=$(ticks_of "$2")
+    result=$("$3" "$SECONDS_EACH" "${addresses[$2]}" "${@:4}") ||
+        die "$CASE, $2: the load failed: $(tail -n 8 "$WORK/$LOAD_NAME.log")"
+    record "$1" "$2" "$before" "$result"
+}
+
+# Runs a load on each proxy, but lets only one run at a time, for 50 ms: so all proxies meet the same changes of the machine's
+# speed. How long answers took means nothing then, and is left out. measure_in_slices ROUND LOAD [ARGUMENT...]
+measure_in_slices() {
+    local proxy count seconds failed running=yes LOAD_NAME
+    # The loads are added only for as long as they run.
+    local GROUPS_STARTED=("${GROUPS_STARTED[@]}")
+    declare -A before loads
+    while [[ -n $running ]]; do
+        running=''
+        for proxy in "${proxies[@]}"; do
+            if [[ -z ${loads[$proxy]:-} ]]; then
+                before[$proxy]=$(ticks_of "$proxy") LOAD_NAME=load-$proxy
+                # Job control gives the load a process group of its own.
+                set -m
+                "$2" "$((SECONDS_EACH * ${#proxies[@]}))" "${addresses[$proxy]}" "${@:3}" >"$WORK/$LOAD_NAME.result" &
+                set +m
+                loads[$proxy]=$!
+                GROUPS_STARTED+=("$!")
+            fi
+            # A load that has ended keeps its slice, so that the others run for no longer than it did.
+            kill -CONT -- "-${loads[$proxy]}" 2>/dev/null || true
+            sleep 0.05
+            if kill -STOP -- "-${loads[$proxy]}" 2>/dev/null; then running=yes; fi
+        done
+    done
+    for proxy in "${proxies[@]}"; do
+        LOAD_NAME=load-$proxy
+        wait "${loads[$proxy]}" || die "$CASE, $proxy: the load failed: $(tail -n 8 "$WORK/$LOAD_NAME.log")"
+        read -r count seconds failed _ <"$WORK/$LOAD_NAME.result"
+        record "$1" "$proxy" "${before[$proxy]}" "$count $(awk "BEGIN { print $seconds / ${#proxies[@]} }") $failed"
+    done
+}
+
+# Appends a line to the measurements: record ROUND PROXY TICKS-BEFORE WHAT-THE-LOAD-PRINTED
+record() {
+    local after count seconds failed half most nearly_all
+    after=$(ticks_of "$2")
+    read -r count seconds failed half most nearly_all <<<"$4"
     # On a busy machine one request in a thousand may fail.
     ((count > 0 && failed * 1000 <= count)) ||
-        die "$CASE, $2: ${count:-none} answered, ${failed:-none} failed: $(tail -n 8 "$WORK/load.log")"
-    printf '%s\t' "$CASE" "$1" "$2" "$count" "$seconds" "$((${after% *} - ${before% *}))" >>"$RESULTS/measurements"
-    printf '%s\t' "$((${after#* } - ${before#* }))" "$(resident_of_all "$3")" "$half" "$most" >>"$RESULTS/measurements"
+        die "$CASE, $2: ${count:-none} answered, ${failed:-none} failed: $(tail -n 8 "$WORK/$LOAD_NAME.log")"
+    printf '%s\t' "$CASE" "$1" "$2" "$count" "$seconds" "$((${after% *} - ${3% *}))" >>"$RESULTS/measurements"
+    printf '%s\t' "$((${after#* } - ${3#* }))" "$(resident_of_all "${pids[$2]}")" "$half" "$most" >>"$RESULTS/measurements"
     printf '%s\n' "$nearly_all" >>"$RESULTS/measurements"
     # Access logs are in memory, which they would fill.
     find "$WORK" -maxdepth 1 -name "$2-$CASE.*" -size +1M -exec truncate --size 0 {} +
