@@ -2,8 +2,8 @@ package import NIOCore
 
 /// Buffers that one event loop fills in turn, each again as soon as nobody needs its bytes any more.
 ///
-/// An HTTP/1.1 connection sends at once what was written, so one buffer is enough. Streams of HTTP/2 keep theirs until the end of
-/// the loop's turn, when the bytes of all are sent together.
+/// An HTTP/1.1 connection sends or copies what was written at once, so one buffer is enough. Streams of HTTP/2 keep theirs until the
+/// end of the loop's turn, when the bytes of all are sent together.
 package struct BufferRing {
     /// The most buffers; with more answers than this in one turn, memory is allocated.
     private static let countMax = 64
