@@ -62,6 +62,7 @@ extension PageRelay.Asking {
         <meta charset="utf-8">
         <meta http-equiv="refresh" content="0;url=./">
         <title>Apus</title>
+        <link rel="icon" href="page.svg" type="image/svg+xml">
 
         """
 
