@@ -184,8 +184,8 @@ struct RemoteListTests {
         #expect(report.kind == .url && report.name == "http://a/x" && report.state == .current && report.count == 3)
         #expect(discovery.backends { $0 == Self.place }?.values.count == 3)
         server.set("[10.0.0.5:1]")
-        // What a reload has changed is asked for at once.
-        _ = try await backends(", interval: 24h, headers: {authorization: new}")
+        // What a reload has changed is asked for at once; the reload itself may have the answer already.
+        teller.yield(try await backends(", interval: 24h, headers: {authorization: new}"))
         for await list in changes where list == ["10.0.0.5:1"] { break }
     }
 }
