@@ -57,7 +57,7 @@ extension Exchange: PoolClient {
     /// Goes on in the pool that a reload has put in the place of this one; no backend has the request.
     func changePool(to successor: LoopPool) {
         self.pool = successor
-        self.session = self.session?.moved(to: successor)
+        if successor.roster.sticky == nil { self.session = nil } else { self.session?.move(to: successor) }
         self.tried = TriedBackends()
         self.backend = nil
     }

@@ -90,13 +90,11 @@ final class Session {
         return lease
     }
 
-    /// Moves the session to the pool that a reload has put in the place of its own; returns nil where that has no sessions.
-    func moved(to successor: LoopPool) -> Session? {
-        guard successor.roster.sticky != nil else { return nil }
-        guard let home = self.home else { return self }
+    /// Moves the session to the pool that a reload has put in the place of its own; that pool must have sessions too.
+    func move(to successor: LoopPool) {
+        guard let home = self.home else { return }
         self.home = successor.backends.first { $0.shared === home.shared }
         if self.home == nil { self.cookies.result = .removed }
-        return self
     }
 
     /// Adds the session's cookie to an answer's head, which begins at `start`, unless the client has it already.
