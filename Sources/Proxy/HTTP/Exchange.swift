@@ -17,7 +17,9 @@ import Tracing
 /// Exchange objects are reused for later requests, also those of other connections. So code that ends an exchange may not touch
 /// it afterwards. Confined to its event loop.
 final class Exchange {
-    /// Keeps this exchange while it is unused; a strong reference, since each use of an unowned one is counted.
+    /// Keeps this exchange while it is unused.
+    ///
+    /// A strong reference, since Swift retains and releases an unowned one at each use. Workers are never freed.
     let worker: Worker
     /// The worker's parser; stored here, since each access through the worker would cost a reference count.
     let parser: HeadParser

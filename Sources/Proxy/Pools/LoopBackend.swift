@@ -27,7 +27,7 @@ final class LoopBackend: @unchecked Sendable {
     private(set) var generation: UInt32 = 0
     /// Whether it has ever sent bytes on a TCP stream before the client did.
     ///
-    /// Nil until it has sent any, and after a stream on which it sent none.
+    /// True stays for good. Nil until it has sent any bytes; false becomes nil again after a stream on which it sent none.
     var speaksFirst: Bool?
     /// Whether exchanges were last told to leave it, since it is down.
     var isLeft = false

@@ -202,9 +202,9 @@ extension StreamConnection {
         client.readOn()
     }
 
-    /// Nanoseconds for which a backend that has always let its clients speak first hears nothing of a silent client.
+    /// Nanoseconds that the last packet of the handshake with a backend waits for the client's first bytes.
     ///
-    /// The handshake's last packet then carries the client's first bytes, and the backend is woken once instead of twice.
+    /// The packet then carries them, and the backend is woken once instead of twice. The timer wheel may add up to 20 ms.
     private static let firstBytesTime: UInt64 = 10_000_000
 
     /// Ends the handshake with the backend, unless the client's bytes have done that.
