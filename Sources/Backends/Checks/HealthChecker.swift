@@ -51,6 +51,8 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     private var awaited: UInt64?
     /// What the last check found wrong with the backend, in words; nil where its outcome says enough.
     private(set) var fault: String?
+    /// The phase in which the last check timed out; nil if it did not time out.
+    private(set) var lastTimeout: OverloadDetector.Timeout?
 
     /// A checker that is not started yet.
     ///
@@ -188,6 +190,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     private func connect(check: UInt64, timeout: Duration) {
         self.awaited = check
         self.fault = nil
+        self.lastTimeout = nil
         self.isProlonged = false
         if let round = AddressRound(self.backend, port: self.port, timeout: timeout.nanoseconds) {
             self.connect(round, check: check)
@@ -346,6 +349,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             closeKept { [weak self] wereAny in self?.keptClosed(wereAny, check: check) }
             return
         }
+        if self.awaited == check { self.lastTimeout = self.connection == nil ? .connect : .response }
         if self.awaited == check, self.connection == nil {
             self.fault = "no connection in time"
             self.backend.reachFailed()

@@ -29,6 +29,8 @@ package final class BackendShared: Sendable {
     package let load = BackendLoad()
     /// Consecutive failures that live traffic saw.
     package let streak = FailureStreak()
+    /// Requests without a complete response since the last health check; counted even if passive health is off.
+    private let failedRequests = Atomic<Int>(0)
     /// Until when no idle connection is kept, in nanoseconds of the monotonic clock.
     let keptAgainAt = Atomic<UInt64>(0)
     private let pool: String
@@ -55,6 +57,15 @@ package final class BackendShared: Sendable {
         self.fixed = if case .host = backend.address { nil } else { addresses }
         self.known = self.fixed == nil ? NIOLockedValueBox(BackendAddresses(addresses)) : nil
     }
+
+    /// Counts a failure for ``takeFailedRequests()``, unless the backend sent a valid response.
+    package func requestFailed(_ failure: BackendFailure) {
+        if case .status = failure { return }
+        self.failedRequests.wrappingAdd(1, ordering: .relaxed)
+    }
+
+    /// Returns the number of failed requests since the previous call.
+    func takeFailedRequests() -> Int { self.failedRequests.exchange(0, ordering: .relaxed) }
 
     /// Stops keeping idle connections for a while, since the backend serves one connection at a time and an idle one would block
     /// others.

@@ -115,7 +115,8 @@ extension PoolSupervisor {
             self.backends[backend].checkCounts.failures &+= 1
         }
         guard let checker = self.backends[backend].checker else { return }
-        self.backends[backend].isLate = conclusion.failure == .timeout
+        let now = self.now()
+        self.backends[backend].checkEnded(timeout: checker.lastTimeout, now: now)
         let reason = conclusion.failure?.text(fault: checker.fault)
         if let reason { self.backends[backend].causes.failedAgain(reason) }
         self.found(checker.history, of: backend, reason: reason ?? "other members say so")

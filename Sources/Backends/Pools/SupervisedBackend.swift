@@ -20,8 +20,7 @@ package struct SupervisedBackend: Sendable {
     /// This node's own checks; nil while it makes none.
     var checker: HealthChecker?
     package var checkCounts = CheckCounts()
-    /// Whether the last check reached it and had no answer in time, as under load.
-    var isLate = false
+    var overload = OverloadDetector()
     /// When it last passed a check of this node.
     @Boxed package var passedCheckAt: Duration?
     package var causes = DownCauses()
@@ -146,7 +145,7 @@ extension SupervisedBackend {
     var isBetterThanNone: Bool {
         switch self.state {
         case .ejected: true
-        case .down: self.isDoubtful || self.isLate && self.servesRequests
+        case .down: self.isDoubtful || self.isOverloaded
         // The first check of a new one is under way.
         case .unchecked: self.joinedAt != nil
         case .up, .draining: false
@@ -160,12 +159,23 @@ extension SupervisedBackend {
         self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
     }
 
-    /// Failures in a row after which requests to a backend do not count as served.
-    private static let failuresMax = 5
+    /// Whether health checks time out while requests succeed.
+    ///
+    /// The failure streak adds the error statuses of passive health.
+    private var isOverloaded: Bool {
+        self.overload.isOverloaded && self.shared.streak.count < OverloadDetector.failureLimit
+    }
 
-    /// Whether requests have succeeded there, and the last ones have not all failed.
-    private var servesRequests: Bool {
-        self.verdict?.servedAt != nil && self.shared.streak.count < Self.failuresMax
+    /// Compares a finished health check with the outcome of the requests since the previous one.
+    mutating func checkEnded(timeout: OverloadDetector.Timeout?, now: Duration) {
+        self.collectSuccess(now: now)
+        self.overload.checkEnded(timeout: timeout, failedRequests: self.shared.takeFailedRequests())
+    }
+
+    private mutating func collectSuccess(now: Duration) {
+        guard self.verdict != nil, self.shared.streak.takeSuccess() else { return }
+        self.verdict?.served(now: now)
+        self.overload.requestSucceeded()
     }
 
     /// When time alone changes something about it; nil for never.
@@ -211,7 +221,7 @@ extension SupervisedBackend {
         _ event: (inout ClusterVerdict, Duration) -> ClusterVerdict.Change
     ) -> ClusterVerdict.Change? {
         // Successful requests count before anything that may take the backend out.
-        if self.verdict != nil, self.shared.streak.takeSuccess() { self.verdict?.served(now: now) }
+        self.collectSuccess(now: now)
         return self.verdict?.apply(event, now: now)
     }
 }

@@ -26,6 +26,7 @@ extension LoopPool {
     /// `request`: The ``RequestMark`` of the request that failed; asked only where it matters.
     func recordFailure(_ failure: BackendFailure, backend: LoopBackend, of request: @autoclosure () -> UInt64) {
         backend.counts.failures &+= 1
+        backend.shared.requestFailed(failure)
         if self.roster.isCoordinated { backend.shared.load.fail() }
         guard let rules = self.roster.failureRules, rules.counts(failure) else { return }
         let streak = backend.shared.streak

@@ -75,23 +75,44 @@ import Testing
         #expect(self.usable(supervisor) == [false, false])
     }
 
-    @Test("the last one goes on while its checks are late and requests to it succeed")
-    func late() throws {
+    /// Lets a health check of the only backend time out; returns whether the backend is in use afterwards.
+    private func isUsable(after timeout: OverloadDetector.Timeout, _ supervisor: PoolSupervisor) -> Bool {
+        supervisor.backends[0].checkEnded(timeout: timeout, now: .zero)
+        supervisor.update()
+        return supervisor.backends[0].isUsable
+    }
+
+    @Test(
+        "the last backend stays in use while its checks get no response and requests succeed",
+        arguments: [true, false]
+    )
+    func responseTimeout(hasPassiveHealth: Bool) throws {
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }
         self.lose(0, failures: 3, supervisor)
-        supervisor.backends[0].isLate = true
-        supervisor.update()
-        #expect(self.usable(supervisor) == [false])
-        let streak = supervisor.shared.backends[0].streak
-        streak.recordSuccess()
-        // Successes are noted with the next opinion of anybody.
-        _ = supervisor.receive(.init(isUp: false, streak: 1, age: .zero), about: 0, from: "a")
-        supervisor.update()
-        #expect(self.usable(supervisor) == [true])
-        for _ in 0..<5 { _ = streak.recordFailure(threshold: 5) }
-        supervisor.update()
-        #expect(self.usable(supervisor) == [false])
+        #expect(!self.isUsable(after: .response, supervisor))
+        let backend = supervisor.shared.backends[0]
+        backend.streak.recordSuccess()
+        for _ in 0..<5 {
+            #expect(self.isUsable(after: .response, supervisor))
+            if hasPassiveHealth { _ = backend.streak.recordFailure(threshold: 5) }
+            backend.requestFailed(hasPassiveHealth ? .status(503) : .late)
+        }
+        #expect(!self.isUsable(after: .response, supervisor))
+        backend.streak.recordSuccess()
+        #expect(self.isUsable(after: .response, supervisor))
+    }
+
+    @Test("the last backend needs a successful request between any two checks that cannot connect")
+    func connectTimeout() throws {
+        let supervisor = try self.supervisor(backends: 1)
+        defer { supervisor.stop() }
+        self.lose(0, failures: 3, supervisor)
+        for _ in 0..<3 {
+            supervisor.shared.backends[0].streak.recordSuccess()
+            #expect(self.isUsable(after: .connect, supervisor))
+        }
+        #expect(!self.isUsable(after: .connect, supervisor))
     }
 
     @Test("that ends with the check that reaches this node's threshold, whatever else happens")
