@@ -5,7 +5,10 @@ on:
   push:
     tags: ["v*"]
 jobs:
+  test:
+    uses: ./.github/workflows/test.yaml
   build:
+    needs: test
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -14,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: |
           sudo chown --recursive root .
-          sudo docker run --rm --volume "$PWD:/apus" --workdir /apus swift:6.3-bookworm \
+          sudo docker run --rm --volume "$PWD:/apus" --workdir /apus swift:6.3.1-bookworm \
             Packaging/release.sh "$GITHUB_REF_NAME" package contents
           sudo Packaging/release.sh "$GITHUB_REF_NAME" image contents
       - uses: actions/upload-artifact@v4
