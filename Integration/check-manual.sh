@@ -215,7 +215,7 @@ is_run_elsewhere() {
         # Packaging/check-repository.sh
         'sudo wget '*/apus.sources* | 'sudo apt update && sudo apt install apus'* | 'git tag '* | *Packaging/release.sh*) ;;
         # Packaging/check-first-day.sh
-        'sudo /usr/libexec/apus/'* | 'apus import /etc/nginx/'* | 'ssh lb-1.example.com '* | 'apus members '*) ;;
+        'sudo /usr/libexec/apus/'* | 'apus import /etc/nginx/'* | 'ssh lb-1.example.com '* | *'apus members '*) ;;
         'sudo cp apus.yaml '* | 'sudo runuser '* | 'curl --silent --include '* | 'diff old new') ;;
         # Packaging/check-install.sh
         'sudo apt install '* | 'sudo systemctl '* | 'sudoedit /etc/apus/apus.yaml'*) ;;

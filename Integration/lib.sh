@@ -121,11 +121,12 @@ require_swift() {
         done
     fi
     command -v swift >/dev/null ||
-        die "no Swift toolchain on the PATH: install Swift 6.1 or later from https://www.swift.org/install/linux/"
+        die "no Swift toolchain on the PATH: install Swift 6.3 from https://www.swift.org/install/linux/"
     version=$(swift --version 2>/dev/null | sed -n 's/.*Swift version \([0-9]*\.[0-9]*\).*/\1/p' | head -n 1)
     [[ -n $version ]] || die "swift --version does not answer: is the toolchain complete? ($(command -v swift))"
     [[ $(printf '%s\n' 6.1 "$version" | sort --version-sort | head -n 1) == 6.1 ]] ||
-        die "Swift $version is too old: 6.1 or later is needed"
+        die "Swift $version is too old: install Swift 6.3"
+    [[ $version == 6.3 ]] || log "warning: this is Swift $version, and Apus is tested only with Swift 6.3"
 }
 
 require_build_tools() {

@@ -46,7 +46,7 @@ run_command() {
 # Runs a command of a page's examples: typed PAGE BEGINNING
 typed() {
     find_command "$1" "$2"
-    COMMAND=${COMMAND//https:\/\/ADDRESS/$APUS_RELEASE_URL}
+    COMMAND=${COMMAND//\$APUS_RELEASE_URL/$APUS_RELEASE_URL}
     run_command "$1"
 }
 
@@ -122,8 +122,8 @@ install_package() {
     serve_releases
     on systemd-run --quiet --unit=packages python3 -m http.server --bind 127.0.0.1 --directory /srv/www 8099
     wait_until 10 on curl --silent --fail --output /dev/null "$APUS_RELEASE_URL/apus.sources"
-    typed README.md 'sudo wget '
-    typed README.md 'sudo apt update'
+    typed docs/development/releases.md 'sudo wget '
+    typed docs/development/releases.md 'sudo apt update'
 }
 
 serve_releases() {
@@ -134,6 +134,10 @@ check_package() {
     install_package
     typed README.md 'sudo systemctl enable'
     expect_answer "the site is there" 200 http://localhost/
+    typed README.md 'sudo systemctl enable --now apus@3'
+    find_command README.md 'sudo apus members'
+    expect "the third node joins the cluster" wait_until 10 on bash -c "test \$(${COMMAND%%#*} | grep --count alive) = 3"
+    on systemctl --quiet disable --now apus@3
 }
 
 check_certificate() {

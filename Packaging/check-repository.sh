@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes two releases by Packaging/release.sh and gets them as README says: on Debian 12 and on Debian 13 apt installs the first from
+# Makes two releases by Packaging/release.sh and gets them as the manual says: on Debian 12 and on Debian 13 apt installs the first from
 # a repository on loopback, upgrades it to the second, and removes it. One line a check, and "N passed, N failed" in the end.
 #
 #   Packaging/check-repository.sh [DEB]
@@ -46,10 +46,11 @@ names() {
     [[ $said =~ $1 && ! -e $WORK/nothing ]]
 }
 
-# Runs a command of README, whose reader is no root and knows the address: typed BEGINNING
+# Runs a command of the release page, without sudo: typed BEGINNING
 typed() {
     local command
-    command=$(sed -n "/^$1/{s/ *#.*//; s/sudo //g; s|https://ADDRESS|$APUS_RELEASE_URL|; p; q}" "$APUS_ROOT/README.md")
+    command=$(sed -n "/^$1/{s/ *#.*//; s/sudo //g; s|\$APUS_RELEASE_URL|$APUS_RELEASE_URL|; p; q}" \
+        "$APUS_ROOT/docs/development/releases.md")
     expect "$command" inside sh -c "${command:-false}"
 }
 
