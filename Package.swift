@@ -56,7 +56,7 @@ let package = Package(
     targets: [
         .systemLibrary(name: "CLinux"),
         .target(name: "CVersion"),
-        // The archives, since Debian 12 and 13 have no version of these libraries in common.
+        // Linked statically, so that the package installs on Debian 12 without backports.
         .target(
             name: "CQUIC",
             linkerSettings: [":libngtcp2_crypto_gnutls.a", ":libngtcp2.a", ":libnghttp3.a", "gnutls"].map {

@@ -6,8 +6,8 @@ APUS_STARTED=$SECONDS
 
 # Debian packages that a build needs besides the Swift toolchain, and programs that the tests use as clients and servers.
 APUS_BUILD_PACKAGES=(
-    ca-certificates g++ git libc-ares-dev libgnutls28-dev libisal-dev libnghttp2-dev libnghttp3-dev libngtcp2-dev
-    libngtcp2-crypto-gnutls-dev libpcre2-dev libsystemd-dev libyaml-dev libzstd-dev nettle-dev pkg-config zlib1g-dev
+    ca-certificates g++ git libc-ares-dev libgnutls28-dev libisal-dev libnghttp2-dev
+    libpcre2-dev libsystemd-dev libyaml-dev libzstd-dev nettle-dev pkg-config zlib1g-dev
 )
 # shellcheck disable=SC2034 # used by the scripts that source this file
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
@@ -53,16 +53,19 @@ require_packages() {
     done
     if ((${#missing[@]} == 0)); then return; fi
 
-    log "installing ${missing[*]}"
-    install_quietly "${missing[@]}" || {
-        # A new machine has no list of packages yet, and an old list names versions that do not exist any more.
-        as_root apt-get update --quiet >&2 || die "apt-get update failed"
-        install_quietly "${missing[@]}" || die "could not install: ${missing[*]}"
-    }
+    install_packages "${missing[@]}"
     for package in "${missing[@]}"; do
         is_installed "$package" || die "$package is still missing after apt-get install"
         case $package in apache2 | nginx | haproxy | postgresql | prometheus | redis-server) keep_from_boot "$package" ;; esac
     done
+}
+
+install_packages() {
+    log "installing $*"
+    # A new machine has no package lists yet, and old lists name versions that no longer exist.
+    if apt-get install --simulate --no-install-recommends "$@" >/dev/null 2>&1 && install_quietly "$@"; then return; fi
+    as_root apt-get update --quiet >&2 || die "apt-get update failed"
+    install_quietly "$@" || die "could not install: $*"
 }
 
 # A policy of "101" (forbidden) keeps package scripts from starting what they install.
@@ -129,8 +132,37 @@ require_swift() {
     [[ $version == 6.3 ]] || log "warning: this is Swift $version, and Apus is tested only with Swift 6.3"
 }
 
-require_build_tools() {
+# is_at_least PACKAGE VERSION
+is_at_least() {
+    is_installed "$1" && dpkg --compare-versions "$(dpkg-query --show --showformat='${Version}' "$1")" ge "$2"
+}
+
+has_quic_libraries() {
+    is_at_least libngtcp2-dev 1.11 && is_at_least libngtcp2-crypto-gnutls-dev 1.11 && is_at_least libnghttp3-dev 1.8
+}
+
+# Debian 12 has recent enough QUIC libraries only in its backports, from which apt takes nothing but the named packages.
+require_quic_libraries() {
+    local packages=(libngtcp2-dev libngtcp2-crypto-gnutls-dev libnghttp3-dev) list=/etc/apt/sources.list.d/apus-backports.list
+    if has_quic_libraries; then return; fi
+    if grep --quiet '^VERSION_CODENAME=bookworm$' /etc/os-release; then
+        if [[ $(apt-get indextargets --no-release-info) != *bookworm-backports* ]]; then
+            log "adding bookworm-backports to $list"
+            echo "deb ${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian} bookworm-backports main" | as_root tee "$list" >/dev/null
+        fi
+        packages=("${packages[@]/%//bookworm-backports}")
+    fi
+    install_packages "${packages[@]}"
+    has_quic_libraries || die "ngtcp2 1.11 and nghttp3 1.8 or later are required, and this system's packages are older"
+}
+
+require_build_packages() {
     require_packages "${APUS_BUILD_PACKAGES[@]}"
+    require_quic_libraries
+}
+
+require_build_tools() {
+    require_build_packages
     require_swift
 }
 

@@ -67,7 +67,8 @@ add_entry() {
     } >"$1"
 }
 
-require_packages "${APUS_BUILD_PACKAGES[@]}" debhelper dpkg-dev
+require_build_packages
+require_packages debhelper dpkg-dev
 build_apus
 APUS=$(readlink -f "$APUS")
 export APUS

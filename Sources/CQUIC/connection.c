@@ -108,18 +108,15 @@ static ngtcp2_callbacks all_callbacks(void) {
 static ngtcp2_settings own_settings(const quic_settings *wanted, const quic_opening *opening, uint64_t now) {
     ngtcp2_settings settings;
     ngtcp2_settings_default(&settings);
+    // Keep qlog off: with it, a client can overflow a stack buffer of ngtcp2 1.11 (CVE-2026-40170).
     settings.initial_ts = now;
     settings.max_tx_udp_payload_size = QUIC_PACKET_MAX;
     settings.handshake_timeout = wanted->handshake_timeout;
     // The library takes any token that it is given for the proof of an address.
     if (opening->proof == quic_proof_none) return settings;
-#if IS_NGTCP2_1
     settings.token = opening->token.start;
     settings.tokenlen = opening->token.count;
     settings.token_type = opening->proof == quic_proof_retry ? NGTCP2_TOKEN_TYPE_RETRY : NGTCP2_TOKEN_TYPE_NEW_TOKEN;
-#else
-    settings.token = (ngtcp2_vec){(uint8_t *)opening->token.start, opening->token.count};
-#endif
     return settings;
 }
 
@@ -134,9 +131,7 @@ static ngtcp2_transport_params told_settings(const quic_settings *wanted, const 
     told.active_connection_id_limit = 4;
     told.stateless_reset_token_present = 1;
     told.original_dcid = id_of(opening->destination_id);
-#if IS_NGTCP2_1
     told.original_dcid_present = 1;
-#endif
     if (opening->proof == quic_proof_retry) {
         told.retry_scid = told.original_dcid;
         told.retry_scid_present = 1;
@@ -198,7 +193,7 @@ quic_state quic_wake(quic_connection *connection, unsigned long long now) {
 }
 
 void quic_keep_alive(quic_connection *connection, unsigned long long interval) {
-    ngtcp2_conn_set_keep_alive_timeout(connection->quic, interval == 0 && IS_NGTCP2_1 ? UINT64_MAX : interval);
+    ngtcp2_conn_set_keep_alive_timeout(connection->quic, interval == 0 ? UINT64_MAX : interval);
 }
 
 quic_bytes quic_client_address(quic_connection *connection) {
@@ -256,8 +251,7 @@ long quic_write(quic_connection *connection, void *target, quic_destination *des
 unsigned long quic_burst_size(quic_connection *connection) { return ngtcp2_conn_get_send_quantum(connection->quic); }
 
 void quic_wrote(quic_connection *connection, unsigned long long now) {
-    // During the handshake 0.12 would pace by a guessed round trip of 333 ms, which delays the first answer by 20 ms.
-    if (IS_NGTCP2_1 || connection->http) ngtcp2_conn_update_pkt_tx_time(connection->quic, now);
+    ngtcp2_conn_update_pkt_tx_time(connection->quic, now);
 }
 
 long quic_write_close(

@@ -1,4 +1,4 @@
-// Gives nghttp3 the short frames of a client's control stream whole: 0.8 aborts the process when the bytes that it gets end in the
+// Gives nghttp3 the short frames of a client's control stream whole: 1.8 aborts the process when the bytes that it gets end in the
 // middle of a PRIORITY_UPDATE.
 
 #include "libraries.h"

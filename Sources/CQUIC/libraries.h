@@ -15,20 +15,9 @@
 
 #include "CQUIC.h"
 
-// Debian 12 has ngtcp2 0.12, which gets the names of 1.0 here.
-#if NGTCP2_VERSION_NUM < 0x010000
-#define IS_NGTCP2_1 0
-typedef ngtcp2_connection_close_error ngtcp2_ccerr;
-typedef ngtcp2_crypto_level ngtcp2_encryption_level;
-#define ngtcp2_ccerr_set_application_error ngtcp2_connection_close_error_set_application_error
-#define ngtcp2_ccerr_set_liberr ngtcp2_connection_close_error_set_transport_error_liberr
-#define ngtcp2_ccerr_set_tls_alert ngtcp2_connection_close_error_set_transport_error_tls_alert
-#define shut_down_reading(quic, stream, code) ngtcp2_conn_shutdown_stream_read(quic, stream, code)
-#define shut_down_writing(quic, stream, code) ngtcp2_conn_shutdown_stream_write(quic, stream, code)
-#else
-#define IS_NGTCP2_1 1
-#define shut_down_reading(quic, stream, code) ngtcp2_conn_shutdown_stream_read(quic, 0, stream, code)
-#define shut_down_writing(quic, stream, code) ngtcp2_conn_shutdown_stream_write(quic, 0, stream, code)
+// A client can abort the process through assertions of older versions.
+#if NGTCP2_VERSION_NUM < 0x010b00 || NGHTTP3_VERSION_NUM < 0x010800
+#error "ngtcp2 1.11 and nghttp3 1.8 or later are required: on Debian 12, Integration/test.sh installs them from bookworm-backports"
 #endif
 
 /// Streams that go one way and that a client may open in all: HTTP/3 needs three, and clients open others to see that they are ignored.

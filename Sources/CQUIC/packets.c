@@ -13,11 +13,7 @@ bool quic_opening_read(quic_opening *opening, quic_bytes datagram) {
         return false;
     }
     *opening = (quic_opening){.source_id = {ids.scid, ids.scidlen}, .destination_id = {ids.dcid, ids.dcidlen}};
-#if IS_NGTCP2_1
     opening->token = (quic_bytes){head.token, head.tokenlen};
-#else
-    opening->token = (quic_bytes){head.token.base, head.token.len};
-#endif
     // The library asks this only of packets without a token, but any bytes pass for one (RFC 9000 section 7.2).
     return ids.dcidlen >= NGTCP2_MIN_INITIAL_DCIDLEN;
 }

@@ -61,7 +61,7 @@ static int client_reset(ngtcp2_conn *quic, int64_t stream, uint64_t size, uint64
         connection->events->request_broke(owner, false);
         return checked(connection, nghttp3_conn_shutdown_stream_read(connection->http, stream));
     }
-    shut_down_writing(quic, stream, NGHTTP3_H3_REQUEST_REJECTED);
+    ngtcp2_conn_shutdown_stream_write(quic, 0, stream, NGHTTP3_H3_REQUEST_REJECTED);
     if (!connection->events->unused_stream_reset(connection->owner)) return NGTCP2_ERR_CALLBACK_FAILURE;
     // ngtcp2 does not close a stream of which it has seen nothing but the reset.
     return close_in_http(connection, stream, code);
@@ -157,7 +157,7 @@ static int stop_wanted(nghttp3_conn *http, int64_t stream, uint64_t code, void *
 
 static int reset_wanted(nghttp3_conn *http, int64_t stream, uint64_t code, void *user, void *owner) {
     quic_connection *connection = user;
-    shut_down_writing(connection->quic, stream, code);
+    ngtcp2_conn_shutdown_stream_write(connection->quic, 0, stream, code);
     if (owner) connection->events->request_broke(owner, true);
     return 0;
 }
@@ -251,12 +251,12 @@ void quic_grant(quic_connection *connection, long long stream, unsigned long cou
 }
 
 void quic_stop_reading(quic_connection *connection, long long stream, unsigned long long code) {
-    shut_down_reading(connection->quic, stream, code);
+    ngtcp2_conn_shutdown_stream_read(connection->quic, 0, stream, code);
 }
 
 void quic_reset(quic_connection *connection, long long stream, unsigned long long code) {
-    shut_down_reading(connection->quic, stream, code);
-    shut_down_writing(connection->quic, stream, code);
+    ngtcp2_conn_shutdown_stream_read(connection->quic, 0, stream, code);
+    ngtcp2_conn_shutdown_stream_write(connection->quic, 0, stream, code);
 }
 
 void quic_say_goodbye(quic_connection *connection, bool is_final) {

@@ -159,13 +159,7 @@ void quic_client_read(quic_client *client, const void *bytes, unsigned long coun
 
 long long quic_client_close_code(quic_client *client) {
     if (!client->is_over) return -1;
-#if IS_NGTCP2_1
     return (long long)ngtcp2_conn_get_ccerr(client->quic)->error_code;
-#else
-    ngtcp2_ccerr error;
-    ngtcp2_conn_get_connection_close_error(client->quic, &error);
-    return (long long)error.error_code;
-#endif
 }
 
 long long quic_client_open(quic_client *client, bool is_request) {
@@ -184,8 +178,8 @@ void quic_client_send(quic_client *client, long long stream, const void *bytes, 
 }
 
 void quic_client_cancel(quic_client *client, long long stream, bool resets, bool stops) {
-    if (resets) shut_down_writing(client->quic, stream, NGHTTP3_H3_REQUEST_CANCELLED);
-    if (stops) shut_down_reading(client->quic, stream, NGHTTP3_H3_REQUEST_CANCELLED);
+    if (resets) ngtcp2_conn_shutdown_stream_write(client->quic, 0, stream, NGHTTP3_H3_REQUEST_CANCELLED);
+    if (stops) ngtcp2_conn_shutdown_stream_read(client->quic, 0, stream, NGHTTP3_H3_REQUEST_CANCELLED);
 }
 
 long quic_client_decode(const void *section, unsigned long count, char *text, unsigned long room) {
