@@ -1,11 +1,15 @@
-/// Writes bytes one behind the other into memory that is known to be large enough.
+/// Appends bytes to a fixed buffer.
+///
+/// Traps instead of overrunning the buffer if the caller has miscalculated its size.
 struct ByteWriter {
     private let start: UnsafeMutableRawPointer
+    private let end: UnsafeMutableRawPointer
     private var cursor: UnsafeMutableRawPointer
 
     @inline(__always)
-    init(_ start: UnsafeMutableRawPointer) {
+    init(_ start: UnsafeMutableRawPointer, capacity: Int) {
         self.start = start
+        end = start + capacity
         cursor = start
     }
 
@@ -14,6 +18,7 @@ struct ByteWriter {
 
     @inline(__always)
     mutating func write(_ source: UnsafeRawPointer, count: Int) {
+        requireRoom(for: count)
         cursor.copyMemory(from: source, byteCount: count)
         cursor += count
     }
@@ -33,11 +38,17 @@ struct ByteWriter {
         write(base + range.offset, count: range.count)
     }
 
+    @inline(__always)
+    private func requireRoom(for count: Int) {
+        precondition(count <= cursor.distance(to: end), "the buffer is too small for the head")
+    }
+
     /// Writes a number in decimal: 1 to 20 digits.
     mutating func write(decimal number: UInt64) {
         var divisor: UInt64 = 1
         while number / divisor >= 10 { divisor &*= 10 }
         while divisor > 0 {
+            requireRoom(for: 1)
             cursor.storeBytes(of: Octet.zero &+ UInt8(truncatingIfNeeded: number / divisor % 10), as: UInt8.self)
             cursor += 1
             divisor /= 10

@@ -98,7 +98,7 @@ extension HeadParser {
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
         let head = results.pointee.request
         let facts = results.pointee.facts
-        var writer = ByteWriter(start)
+        var writer = ByteWriter(start, capacity: target.count)
         let isPeerTrusted = !rewrite.client.trust.isEmpty
         var dropped = isPeerTrusted ? trustedDropped(rewrite) : Self.hopByHop.union(.ofClients)
         let editsCookies = rewrite.editsCookies

@@ -54,7 +54,7 @@ extension HeadParser {
         let mayBeFramed = head.status >= 200 && head.status != 204
         let hasLength = facts.hasContentLength && mayBeFramed && (framing == .asIs || framing == .noBody)
         let isChunked = mayBeFramed && (framing == .chunked || (framing == .asIs && head.framing == .chunked))
-        var writer = ByteWriter(start)
+        var writer = ByteWriter(start, capacity: target.count)
         var dropped = Self.hopByHop
         if !hasLength || !facts.contentLengthIsCanonical { dropped.insert(.contentLength) }
         if !isChunked { dropped.insert(.trailer) }
