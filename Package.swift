@@ -86,7 +86,7 @@ let package = Package(
         // Not plain "Configuration": swift-configuration has a module of that name.
         .target(
             name: "ApusConfiguration",
-            dependencies: ["Base", "CYAML"],
+            dependencies: ["Base", "CPCRE2", "CYAML"],
             path: "Sources/Configuration"
         ),
         .target(name: "Import", dependencies: ["ApusConfiguration", "Base"]),

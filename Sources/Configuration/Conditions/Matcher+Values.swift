@@ -115,8 +115,8 @@ extension Match.Path {
             if expression.hasPrefix(Pattern.escaped(prefix) + "/") { return .expression(expression) }
             return .expression("(?=\(Pattern.escaped(prefix))(?:/|$))(?:\(expression))")
         case (.expression(let expression), .exact(let path)), (.exact(let path), .expression(let expression)):
-            if let compiled = try? Regex(expression) {
-                return path.wholeMatch(of: compiled) == nil ? nil : .exact(path)
+            if let isMatch = Pattern(kind: .whole, text: expression).matches(path) {
+                return isMatch ? .exact(path) : nil
             }
             return .expression("(?=\(Pattern.escaped(path))$)(?:\(expression))")
         case (.expression(let one), .expression(let other)):

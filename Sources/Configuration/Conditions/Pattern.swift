@@ -84,9 +84,9 @@ package struct Pattern: Hashable {
     /// The text with escapes, so that a regular expression takes it literally.
     package static func escaped(_ text: String) -> String {
         var escaped = ""
-        for character in text {
-            if "\\.+*?()[]{}|^$".contains(character) { escaped += "\\" }
-            escaped.append(character)
+        for scalar in text.unicodeScalars {
+            if "\\.+*?()[]{}|^$".unicodeScalars.contains(scalar) { escaped += "\\" }
+            escaped.unicodeScalars.append(scalar)
         }
         return escaped
     }

@@ -94,7 +94,7 @@ struct MovedPath {
     private func asked(for pattern: Pattern) -> Expression? {
         switch kind {
         case .fixed(let path):
-            return .constant((try? Regex(pattern.expression)).map { path.wholeMatch(of: $0) != nil } ?? false)
+            return .constant(pattern.matches(path) == true)
         case .prefix(let old, let new):
             if pattern.kind == .suffix, !pattern.text.contains("/") { return .condition(.path, [pattern]) }
             guard [.exact, .prefix].contains(pattern.kind) else { return nil }

@@ -83,8 +83,7 @@ struct NginxLocation {
 
     /// Whether its expression matches a path.
     func matches(_ path: String) -> Bool {
-        guard let expression = try? Regex(text) else { return false }
-        return path.firstMatch(of: ignoresCase ? expression.ignoresCase() : expression) != nil
+        Pattern(kind: .expression, text: text, ignoresCase: ignoresCase).matches(path) == true
     }
 
     var condition: Expression {

@@ -117,8 +117,8 @@ enum NginxVariable {
         guard wanted.hasPrefix("~") else {
             return ignoresCase ? text.lowercased() == wanted.lowercased() : text == wanted
         }
-        guard let expression = try? Regex(String(wanted.drop { $0 == "~" || $0 == "*" })) else { return false }
-        return text.firstMatch(of: expression.ignoresCase(wanted.hasPrefix("~*"))) != nil
+        let regex = String(wanted.drop { $0 == "~" || $0 == "*" })
+        return Pattern(kind: .expression, text: regex, ignoresCase: wanted.hasPrefix("~*")).matches(text) == true
     }
 
     private static func pattern(_ text: String, isHost: Bool) -> Pattern {
