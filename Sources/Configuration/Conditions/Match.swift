@@ -52,6 +52,11 @@ package struct Match: Equatable {
 
 /// Turns expressions into matches of routes.
 package struct Matcher {
+    /// The most matches that one expression may expand to.
+    ///
+    /// Each negated header doubles their number.
+    private static let matchLimit = 512
+
     /// Whether matching requests are refused, so that it is better to match too many of them than too few.
     package var refuses: Bool
     /// Whether conditions that Apus cannot negate are written as regular expressions.
@@ -76,6 +81,7 @@ package struct Matcher {
                     guard let more = adding(condition, to: match) else { return nil }
                     next += more
                 }
+                guard all.count + next.count <= Self.matchLimit else { return nil }
                 matches = next
             }
             for match in matches where !all.contains(match) { all.append(match) }

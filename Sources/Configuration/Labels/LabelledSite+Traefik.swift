@@ -1,6 +1,8 @@
 extension LabelledSite {
     /// Listeners as Traefik's manual calls its entry points; they stand for the usual one where there is none of that name.
     private static let usualEntrances: Set<String> = ["web", "websecure", "http", "https"]
+    /// The most routes that the routers of one container may expand to.
+    private static let routeLimit = 1_000
 
     /// Reads the labels that begin with `traefik.`.
     ///
@@ -17,8 +19,15 @@ extension LabelledSite {
         let routers = labels.routers.map { TraefikRouter(name: $0.key, options: $0.value, services: services) }
         let plain = Set(routers.filter { $0.isPlain(among: routers) }.map(\.name))
         var (redirects, unprotected): ([LabelledRoute], [LabelledRoute]) = ([], [])
+        var routeCount = 0
         for router in routers.sorted(by: { ($1.priority, $0.name) < ($0.priority, $1.name) }) {
             let more = router.routes(middlewares, listeners: listeners, of: &self)
+            routeCount += more.count
+            guard routeCount <= Self.routeLimit else {
+                routes = []
+                leaveOut("", "expands to more than \(Self.routeLimit) routes and is not served; simplify its rules")
+                return
+            }
             if plain.contains(router.name), plain.count < routers.count {
                 // Both may be on one listener here, where requests with TLS must not pass by what the other one asks.
                 let own = more.filter(\.isRedirect)

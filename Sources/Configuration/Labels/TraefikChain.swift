@@ -2,14 +2,15 @@
 struct TraefikChain {
     typealias Option = TraefikLabels.Option
 
-    /// Middlewares in others.
-    private static let depthMax = 8
+    /// The most middlewares that one router may apply, including chains and their members.
+    private static let middlewareLimit = 64
     /// Middlewares without a counterpart that keep nobody out.
     private static let harmless: Set<String> = [
         "buffering", "circuitbreaker", "contenttype", "errors", "grpcweb", "passtlsclientcert", "replacepath",
         "replacepathregex", "retry", "stripprefixregex",
     ]
 
+    private var middlewareCount = 0
     /// Those that come before it, such as redirects.
     private var first: [LabelledRoute] = []
     var route: LabelledRoute
@@ -36,11 +37,19 @@ struct TraefikChain {
         _ names: String,
         by label: String,
         _ all: TraefikLabels.Objects,
-        _ site: inout LabelledSite,
-        depth: Int = 0
+        _ site: inout LabelledSite
     ) {
         for name in names.labelElements.map(Self.name) {
-            guard let options = all[name], depth < Self.depthMax else {
+            guard middlewareCount < Self.middlewareLimit else {
+                route.isClosed = true
+                return site.leaveOut(
+                    label,
+                    "expands to more than \(Self.middlewareLimit) middlewares, so its route responds 503; "
+                        + "check whether a chain includes itself"
+                )
+            }
+            middlewareCount += 1
+            guard let options = all[name] else {
                 route.isClosed = true
                 site.leaveOut(
                     label,
@@ -52,7 +61,7 @@ struct TraefikChain {
             for kind in Set(options.map { String($0.kind) }).sorted() {
                 let own = options.filter { $0.kind == kind }
                 if kind == "chain" {
-                    for option in own { apply(option.value, by: option.label, all, &site, depth: depth + 1) }
+                    for option in own { apply(option.value, by: option.label, all, &site) }
                 } else {
                     apply(kind, own, &site)
                 }

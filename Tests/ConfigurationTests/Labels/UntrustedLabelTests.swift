@@ -36,4 +36,19 @@ import Testing
         #expect(Pattern.exact("/.\u{301}").matches("/x\u{301}") == false)
         #expect(Pattern.exact("/(\u{301}").matches("/(\u{301}") == true)
     }
+
+    @Test func aChainThatIncludesItselfClosesItsRoute() throws {
+        let members = Array(repeating: "all", count: 30).joined(separator: ",")
+        let sample = try sample(traefik: ["routers.a.middlewares": "all", "middlewares.all.chain.middlewares": members])
+        #expect(sample.part.hasSuffix(Self.closed))
+        #expect(sample.faults.count == 1 && sample.faults[0].contains("more than 64 middlewares"))
+    }
+
+    @Test func rulesThatExpandExponentiallyAreRejected() throws {
+        func rule(_ count: Int) -> String { (0..<count).map { "!Header(`x\($0)`, `1`)" }.joined(separator: " && ") }
+        let one = try sample(rule(60))
+        #expect(one.parts == [] && one.faults.contains { $0.contains("make it simpler") })
+        let two = try sample(rule(9), traefik: ["routers.b.rule": rule(9)])
+        #expect(two.parts == [] && two.faults.contains { $0.contains("more than 1000 routes") })
+    }
 }
