@@ -51,4 +51,12 @@ import Testing
         let two = try sample(rule(9), traefik: ["routers.b.rule": rule(9)])
         #expect(two.parts == [] && two.faults.contains { $0.contains("more than 1000 routes") })
     }
+
+    @Test func aLabelCannotSetTheBackendAddress() throws {
+        let sample = try LabelledSample(
+            .web(["apus.route.match.host": "a.test", "apus.backend.address": "127.0.0.1:9901"])
+        )
+        #expect(sample.part.contains("address: 172.18.0.1:8000") && !sample.part.contains("9901"))
+        #expect(sample.faults.count == 1 && sample.faults[0].contains("apus.backend.address"))
+    }
 }
