@@ -70,7 +70,7 @@ extension Container {
         }
     }
 
-    private func isOff(_ name: String) -> Bool { answers(to: name).contains { $0.isYes == false } }
+    func isOff(_ name: String) -> Bool { answers(to: name).contains { $0.isYes == false } }
 
     /// A label that may be meant to hide the container, but does not say so.
     var unclearSwitch: String? {

@@ -34,13 +34,15 @@ struct LabelledPart {
         if labels.count > Self.labelMax {
             site = LabelledSite()
             site.leaveOut("", "has more than \(Self.labelMax) labels, so that none is read; remove some")
-        } else if group.newest.hasOwnLabels {
-            site = LabelledSite(own: labels)
         } else {
             let own = TraefikLabels(labels)
             // Many call theirs `auth`.
             let all = own.middlewares.merging(middlewares) { own, _ in own }
-            site = LabelledSite(traefik: own, middlewares: all, listeners: reader.listeners)
+            let traefik = LabelledSite(traefik: own, middlewares: all, listeners: reader.listeners)
+            site = group.newest.hasOwnLabels ? LabelledSite(own: labels) : traefik
+            if group.newest.hasOwnLabels, !group.newest.isOff("traefik.enable") {
+                site.requireRestrictions(of: traefik)
+            }
         }
         if let label = group.newest.unclearSwitch {
             site.leaveOut(label, "must be true or false, so that its routes answer 503")

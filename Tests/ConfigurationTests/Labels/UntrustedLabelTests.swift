@@ -59,4 +59,19 @@ import Testing
         #expect(sample.part.contains("address: 172.18.0.1:8000") && !sample.part.contains("9901"))
         #expect(sample.faults.count == 1 && sample.faults[0].contains("apus.backend.address"))
     }
+
+    private static let password = ["routers.a.middlewares": "m", "middlewares.m.basicauth.users": "ann:hash"]
+
+    @Test(arguments: [["apus.route.rate_limit.requests": "100"], ["apus.route.match.host": "a.test"]])
+    func anApusLabelDoesNotRemoveTraefiksPassword(labels: [String: String]) throws {
+        let sample = try sample(traefik: Self.password, apus: labels)
+        #expect(sample.part.hasSuffix(Self.closed), "\(sample.part)")
+        #expect(sample.faults.count == 1 && sample.faults[0].contains("replaces the container's Traefik labels"))
+    }
+
+    @Test func aCompleteApusRouteReplacesTraefiksRouter() throws {
+        let labels = ["apus.route.match.host": "a.test", "apus.route.basic_auth.users.bob": "hash"]
+        let sample = try sample(traefik: Self.password, apus: labels)
+        #expect(sample.faults == [] && sample.part.contains("users: {bob: hash}"))
+    }
 }
