@@ -1,6 +1,6 @@
 extension TraefikChain {
     /// Reports options that restrict access and cannot be applied.
-    private mutating func refuse(_ option: Option, _ site: inout LabelledSite, _ remedy: String) {
+    mutating func refuse(_ option: Option, _ site: inout LabelledSite, _ remedy: String) {
         route.isClosed = true
         site.leaveOut(option.label, "cannot be applied, so its route answers 503; \(remedy)")
     }

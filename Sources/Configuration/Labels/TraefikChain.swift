@@ -11,6 +11,8 @@ struct TraefikChain {
     ]
 
     private var middlewareCount = 0
+    /// A label of the middleware that authenticates clients; nil if there is none.
+    private var authenticationLabel: String?
     /// Those that come before it, such as redirects.
     private var first: [LabelledRoute] = []
     var route: LabelledRoute
@@ -70,6 +72,13 @@ struct TraefikChain {
     }
 
     private mutating func apply(_ kind: String, _ options: [Option], _ site: inout LabelledSite) {
+        if ["basicauth", "forwardauth"].contains(kind), let option = options.first {
+            // Traefik requires a client to pass both, and a route has only one.
+            guard authenticationLabel == nil || authenticationLabel == option.label else {
+                return refuse(option, &site, "use one authentication middleware per router")
+            }
+            authenticationLabel = option.label
+        }
         switch kind {
         case "basicauth": askForPassword(options, &site)
         case "forwardauth": askService(options, &site)

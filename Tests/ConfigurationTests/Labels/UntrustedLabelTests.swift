@@ -74,4 +74,10 @@ import Testing
         let sample = try sample(traefik: Self.password, apus: labels)
         #expect(sample.faults == [] && sample.part.contains("users: {bob: hash}"))
     }
+
+    @Test func twoAuthenticationMiddlewaresCloseTheRoute() throws {
+        let second = ["routers.a.middlewares": "m,n", "middlewares.n.basicauth.users": "bob:hash"]
+        #expect(try sample(traefik: Self.password.merging(second) { $1 }).part.hasSuffix(Self.closed))
+        #expect(try sample(traefik: Self.password.merging(["routers.a.middlewares": "m,m"]) { $1 }).faults == [])
+    }
 }
