@@ -106,7 +106,14 @@ struct LabelledPart {
         var whole = LabelledKeys()
         for name in used.sorted() { whole.set(["pools", name], .mapping(pools[name]?.settings ?? Settings())) }
         for list in lists { whole.set(["listeners", list.listener, "routes"], .list(list.routes)) }
-        return ConfigurationPart(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
+        var part = ConfigurationPart(origin: group.origin, created: group.containers[0].created, tree: whole.tree)
+        for route in routes {
+            guard let prefix = route.stringPrefix, let regex = route.keys.settings["match.path_regex"]?.text else {
+                continue
+            }
+            part.writtenPaths[regex] = prefix
+        }
+        return part
     }
 
     // MARK: Pools

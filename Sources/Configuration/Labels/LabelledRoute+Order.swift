@@ -25,11 +25,12 @@ extension LabelledRoute {
         let own = keys.settings["match"]?.settings ?? Settings()
         let others = other.keys.settings["match"]?.settings ?? Settings()
         guard isGuarded || keys.settings["respond"] != nil, !isLost, other.listeners.allSatisfy(listeners.contains),
-            own.entries.allSatisfy({ ["host", "path_prefix"].contains($0.key) })
+            own.entries.allSatisfy({ ["host", stringPrefix == nil ? "path_prefix" : "path_regex"].contains($0.key) })
         else { return other }
+        let path = (others["path_prefix"] ?? others["path"])?.text ?? other.stringPrefix ?? ""
+        if let stringPrefix, !path.hasPrefix(stringPrefix) { return other }
         if let prefix = own["path_prefix"]?.text {
-            let path = (others["path_prefix"] ?? others["path"])?.text ?? ""
-            guard path == prefix || path.hasPrefix(prefix + "/") else { return other }
+            guard path == prefix && other.stringPrefix == nil || path.hasPrefix(prefix + "/") else { return other }
         }
         guard let hosts = own["host"]?.elements else { return nil }
         // A route for all hosts comes behind those for one in any case.

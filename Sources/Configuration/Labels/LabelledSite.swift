@@ -41,6 +41,8 @@ struct LabelledRoute {
     var isClosed = false
     /// Whether it is not known which requests it is for.
     var isLost = false
+    /// The `PathPrefix` that its `path_regex` stands for, which determines its rank among other routes.
+    var stringPrefix: String?
 
     /// Keys that can be left out without letting anybody in.
     private static let harmlessKeys = Set(Route.actionKeys + Answers.keys + ["cors", "request_id"])

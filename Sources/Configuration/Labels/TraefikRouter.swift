@@ -45,29 +45,67 @@ struct TraefikRouter {
         }
         for option in options { check(option, &route, &site) }
         if let rule { choosePool(for: &route, rule, &site) }
+        var expression = Expression.constant(false)
         let matches: [Match]
         do throws(TraefikRule.Problem) {
-            matches = try Self.matches(of: rule, named: name)
+            expression = try Self.expression(of: rule, named: name)
+            matches = try Self.matches(of: expression)
         } catch {
             site.leaveOut(rule?.label ?? "", error.text)
             route.isLost = true
             matches = [Match()]
         }
-        return matches.flatMap { match in
+        var restrictsAccess = false
+        func expand(_ match: Match, _ site: inout LabelledSite) -> [LabelledRoute] {
             var chain = TraefikChain(route: route, match: match, rule: rule?.label ?? "")
             if let option = option("middlewares") { chain.apply(option.value, by: option.label, middlewares, &site) }
+            if chain.route.isGuarded || chain.clients != nil { restrictsAccess = true }
             let routes = chain.routes(&site)
             return isIdle ? routes.filter(\.isRedirect) : routes
         }
+        var routes = matches.flatMap { expand($0, &site) }
+        guard restrictsAccess else { return routes }
+        // The errors in these labels have been reported for the routes above.
+        var unreported = site
+        for (match, prefix) in Self.stringPrefixMatches(of: expression, beyond: matches) {
+            for var route in expand(match, &unreported) {
+                route.stringPrefix = prefix
+                routes.append(route)
+            }
+        }
+        return routes
     }
 
-    private static func matches(of rule: Option?, named name: String) throws(TraefikRule.Problem) -> [Match] {
+    /// Matches for the paths that Traefik's `PathPrefix` covers and `path_prefix` does not, such as `/admin.php` for `/admin`.
+    private static func stringPrefixMatches(of rule: Expression, beyond matches: [Match]) -> [(Match, prefix: String?)]
+    {
+        let conditions = (rule.alternatives() ?? []).joined().compactMap(\.self)
+        let prefixes = conditions.filter { $0.subject == .path }.flatMap(\.patterns).filter { $0.kind == .prefix }
+        var found: [(Match, prefix: String?)] = []
+        for var match in matches {
+            guard case .prefix(let path) = match.path,
+                let pattern = prefixes.first(where: { Matcher.encoded($0.text) == path })
+            else { continue }
+            match.path = .expression(pattern.expression)
+            found.append((match, path))
+        }
+        // A prefix that is combined with another path condition has become part of a regex.
+        guard matches.contains(where: { if case .expression = $0.path { true } else { false } }) else { return found }
+        let known = matches + found.map(\.0)
+        let exact = Matcher(refuses: true, writesOpposites: true).matches(rule) ?? []
+        return found + exact.filter { !known.contains($0) }.map { ($0, nil) }
+    }
+
+    private static func expression(of rule: Option?, named name: String) throws(TraefikRule.Problem) -> Expression {
         guard let rule else {
             throw TraefikRule.Problem(
                 text: "the router \(Shown.text(name)) has no rule; add traefik.http.routers.\(Shown.line(name)).rule"
             )
         }
-        let expression = try TraefikRule.expression(of: rule.value).resolved(Expression.Facts())
+        return try TraefikRule.expression(of: rule.value).resolved(Expression.Facts())
+    }
+
+    private static func matches(of expression: Expression) throws(TraefikRule.Problem) -> [Match] {
         guard let matches = Matcher(writesOpposites: true).matches(expression), !matches.isEmpty else {
             throw TraefikRule.Problem(
                 text: "cannot be written as the match of a route; make it simpler, or several routers"

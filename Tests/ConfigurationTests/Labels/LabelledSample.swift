@@ -8,6 +8,8 @@ struct LabelledSample {
     var parts: [String]
     /// Each label that is left out, with why.
     var faults: [String]
+    /// The routes of the listener `web`, in the order in which requests are compared with them.
+    var routes: [Route]
 
     /// Reads labels for the listeners `web` and `inside`, and has the parts joined with a file, which may find no error in them.
     init(_ containers: Container...) throws {
@@ -23,7 +25,9 @@ struct LabelledSample {
             """
         )
         var merger = PartMerger()
-        #expect(merger.join(PartTable(parts), to: file, checkRegex: { _ in nil }).faults.filter { !$0.isWarning } == [])
+        let (joined, joinFaults) = merger.join(PartTable(parts), to: file, checkRegex: { _ in nil })
+        self.routes = Array(joined.listeners[0].routeGroups.joined())
+        #expect(joinFaults.filter { !$0.isWarning } == [])
     }
 
     /// The only part.

@@ -142,7 +142,8 @@ import Testing
         )
         #expect(
             found.routes
-                == "{match: {host: a.test, path_prefix: /in}, respond: {status: 503}}, {match: {host: a.test}, pool: web}"
+                == "{match: {host: a.test, path_prefix: /in}, respond: {status: 503}}, "
+                + "{match: {host: a.test, path_regex: /in.*}, respond: {status: 503}}, {match: {host: a.test}, pool: web}"
         )
         #expect(found.faults.count == 1 && found.faults[0].contains("error: traefik.http.routers.shop.service: "))
     }

@@ -80,4 +80,17 @@ import Testing
         #expect(try sample(traefik: Self.password.merging(second) { $1 }).part.hasSuffix(Self.closed))
         #expect(try sample(traefik: Self.password.merging(["routers.a.middlewares": "m,m"]) { $1 }).faults == [])
     }
+
+    @Test(arguments: [true, false])
+    func aProtectedPrefixAlsoCoversLongerNames(hasPriority: Bool) throws {
+        var labels = Self.password
+        labels["routers.open.rule"] = "Host(`a.test`)"
+        labels["routers.longer.rule"] = "Host(`a.test`) && PathPrefix(`/admins`)"
+        if hasPriority { labels["routers.a.priority"] = "1000" }
+        let routes = try sample("Host(`a.test`) && PathPrefix(`/admin`)", traefik: labels).routes
+        let protected: [Route.Path?] = [.prefix("/admin"), .regex("/admin.*")]
+        let first: [Route.Path?] = hasPriority ? [] : [.prefix("/admins")]
+        #expect(routes.map(\.match.path) == first + protected + [nil])
+        #expect(routes.filter { $0.authentication != nil }.map(\.match.path) == protected)
+    }
 }
