@@ -1,4 +1,5 @@
 import Rollouts
+import TestSupport
 import Testing
 
 @testable import ApusConfiguration
@@ -103,5 +104,14 @@ import Testing
                 "work/site.yaml:3: work/gone.yaml cannot be read"
             )
         )
+    }
+
+    @Test("a bundled file is never a backend list, whatever the pool is called")
+    func bundledBackendList() throws {
+        let pools = "pools: {a.error_pages.b: {backends: [{file: list.html}]}}"
+        var files = Self.site("pool: own, error_pages: {404: list.html}", more: pools)
+        files["list.html"] = "unix:/run/apus/admin.sock"
+        let lines = Meaning.lines(of: try load(files).pools, at: "pools").joined()
+        #expect(lines.contains("/etc/apus/shared/list.html") && !lines.contains("/state/"))
     }
 }

@@ -89,10 +89,8 @@ extension Field {
     var sharedPart: SharedPart? { report.shared.flatMap { location.source >= $0.firstSource ? $0.part : nil } }
 
     /// Where this host has a file that a shared part names; nil, after a report, for one that it may not name.
-    func hostPath(_ text: String, in part: SharedPart) -> String? {
-        // Other files may name sockets and hosts themselves, or are secrets.
-        let comesAlong = path.hasPrefix("maps.") || path.contains(".error_pages.")
-        guard let place = comesAlong ? part.place(of: text) : part.onHost(text) else {
+    func hostPath(_ text: String, in part: SharedPart, mayBeBundled: Bool = false) -> String? {
+        guard let place = mayBeBundled ? part.place(of: text) : part.onHost(text) else {
             fail(
                 "a shared configuration names files and sockets below \(part.folder) alone; put it there, or into the host's own file"
             )

@@ -64,7 +64,9 @@ struct Field {
     }
 
     /// The absolute path of something, without a final `/`.
-    func absolutePath(of what: String, or other: String? = nil) -> String? {
+    ///
+    /// `mayBeBundled`: Whether a rollout may supply the file. That is unsafe for files that name sockets or hold secrets.
+    func absolutePath(of what: String, or other: String? = nil, mayBeBundled: Bool = false) -> String? {
         let expected = (other.map { "\($0), or " } ?? "") + "the absolute path of \(what)"
         guard let path = text(expecting: expected) else { return nil }
         guard path.hasPrefix("/") || sharedPart != nil, !path.hasSuffix("/"), Names.isPrintable(path) else {
@@ -72,7 +74,7 @@ struct Field {
             return nil
         }
         guard let sharedPart else { return path }
-        return hostPath(path, in: sharedPart)
+        return hostPath(path, in: sharedPart, mayBeBundled: mayBeBundled)
     }
 
     func integer(in range: ClosedRange<Int>) -> Int? {

@@ -46,7 +46,9 @@ extension Answers.ErrorPage {
             }
             var seen: Set<Format> = []
             return entry.field.list(of: "files", limit: Format.allCases.count).compactMap { file in
-                guard let path = file.absolutePath(of: "a file"), let format = format(of: path, at: file) else {
+                guard let path = file.absolutePath(of: "a file", mayBeBundled: true),
+                    let format = format(of: path, at: file)
+                else {
                     return nil
                 }
                 if !seen.insert(format).inserted { file.fail("is the second .\(format.rawValue) for it; keep one") }

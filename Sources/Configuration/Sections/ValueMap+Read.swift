@@ -96,7 +96,13 @@ extension ValueMap.Kind {
     /// Reads the entries of this kind, or the path of the file that has them.
     fileprivate func table(_ field: Field, limit: Int, ignoresCase: Bool) -> ValueMap.Table? {
         guard case .mapping = field.value else {
-            guard let path = field.absolutePath(of: "a file with them", or: "a mapping of keys and values") else {
+            guard
+                let path = field.absolutePath(
+                    of: "a file with them",
+                    or: "a mapping of keys and values",
+                    mayBeBundled: true
+                )
+            else {
                 return nil
             }
             field.report.expect(file: .map(path, self, ignoresCase: ignoresCase), at: field)
