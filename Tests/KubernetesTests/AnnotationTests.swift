@@ -154,6 +154,12 @@ struct AnnotationTests {
         #expect(service.host == "login.test" && service.path == "/a")
     }
 
+    @Test("a wildcard for an external domain opens no Service", arguments: ["auth-url", "mirror-target"])
+    func externalWildcard(annotation: String) throws {
+        let url = "http://db.other.svc.example.com" + (annotation == "auth-url" ? "/" : "$request_uri")
+        #expect(try outcome([annotation: url], ", external_hosts: ['*.example.com']").ports == ["shop/web:80"])
+    }
+
     @Test("no value of any annotation ends the process, or opens a route that asks for a password")
     func anyValues() throws {
         let names = AnnotationTable.fates.keys.sorted().filter {

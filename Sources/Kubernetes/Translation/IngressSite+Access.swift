@@ -147,7 +147,7 @@ extension IngressSite {
             (pools["auth"], ports["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
         } else {
             keys["pool"] = addPool("auth", at: url, isOperators: isGlobal)
-            if url.service == nil { keys["host"] = .text(url.host) }
+            if ports["auth"] == nil { keys["host"] = .text(url.host) }
         }
         guard keys["pool"] != nil else {
             let remedy = "name a Service here, or have the node's operator put the host into external_hosts"

@@ -93,7 +93,8 @@ extension IngressSite {
         var pool = Settings()
         // ingress-nginx verifies no certificate either.
         if url.isSecure { pool["tls.verify"] = "false" }
-        if let service = url.service, isAllowed || service.namespace == served.namespace {
+        let allowsOtherNamespace = isOperators || isAllowed && url.isInClusterDomain
+        if let service = url.service, allowsOtherNamespace || service.namespace == served.namespace {
             ports[name] = ServicePort(service: "\(service.namespace)/\(service.name)", port: .init(number: url.port))
         } else if isAllowed, Names.isDomain(url.host) {
             pool["backends"] = ["\(url.host):\(url.port)"]

@@ -21,6 +21,13 @@ struct ServiceURL: Equatable {
     /// Whether it has the host that the client asked for.
     var isOwnHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
 
+    /// Whether the host is in the default cluster domain.
+    ///
+    /// Other hosts with a label `svc` may be external.
+    var isInClusterDomain: Bool {
+        ["svc", "svc.cluster.local"].contains(host.split(separator: ".").dropFirst(2).joined(separator: "."))
+    }
+
     /// The Service that its host names, as in `login.shop.svc.cluster.local`; nil for other hosts.
     var service: (namespace: String, name: String)? {
         let labels = host.split(separator: ".")
