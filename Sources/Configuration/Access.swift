@@ -137,8 +137,10 @@ extension Listener {
         "tracestate", "via", "cdn-loop", "max-forwards",
     ]
 
-    /// A field's name as applications compare it, many of which take an underscore for a hyphen.
-    static func folded(_ name: String) -> String { name.lowercased().replacing("_", with: "-") }
+    /// A field's name as applications compare it, many of which take an underscore or a dot for a hyphen.
+    static func folded(_ name: String) -> String {
+        name.lowercased().replacing("_", with: "-").replacing(".", with: "-")
+    }
 }
 
 extension [Route] {

@@ -1,6 +1,6 @@
-/// Names of header fields as many applications compare them: capitals make no difference, and an underscore is as good as a hyphen.
+/// Names of header fields as many applications compare them: capitals make no difference, and an underscore or a dot is as good as a hyphen.
 package struct FieldNames: Sendable {
-    /// In lower case, with hyphens for underscores.
+    /// In lower case, with hyphens for underscores and dots.
     private let names: [[UInt8]]
     private let lengths: NameLengths
 
@@ -33,8 +33,8 @@ package struct FieldNames: Sendable {
         return self.isEmpty ? others : Self(self.names + others.names)
     }
 
-    private static func folded(_ byte: UInt8) -> UInt8 {
-        byte == UInt8(ascii: "_") ? UInt8(ascii: "-") : ASCII.lowered(byte)
+    static func folded(_ byte: UInt8) -> UInt8 {
+        byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".") ? UInt8(ascii: "-") : ASCII.lowered(byte)
     }
 }
 

@@ -21,7 +21,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case xForwardedPrefix
     /// Any other name that begins with `X-Forwarded-`.
     case xForwardedOther
-    /// A name that begins so, or `X-Real-IP`, with an underscore for a hyphen: CGI and WSGI take both for the same.
+    /// A name that begins so, or `X-Real-IP`, with an underscore or a dot for a hyphen: CGI, WSGI and PHP treat them alike.
     case xForwardedUnderscored
     case xRealIP
     case forwarded
@@ -65,7 +65,8 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
             if known != .other { return known }
         }
         // An underscore folds to 0x7F.
-        guard first == asciiWord("x-forwar") || first == asciiWord("x\u{7F}forwar") else { return .other }
+        guard first == asciiWord("x-forwar") || first == asciiWord("x\u{7F}forwar") || first == asciiWord("x.forwar")
+        else { return .other }
         return forwarding(base, at: start, length: length)
     }
 
@@ -73,9 +74,10 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     @inline(never)
     private static func forwarding(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownField {
         let word = base.word(at: start &+ 4) | 0x2020_2020_2020_2020
-        guard word == asciiWord("rwarded-") || word == asciiWord("rwarded\u{7F}") else { return .other }
+        guard word == asciiWord("rwarded-") || word == asciiWord("rwarded\u{7F}") || word == asciiWord("rwarded.")
+        else { return .other }
         let name = UnsafeRawBufferPointer(start: base + start, count: length)
-        if name.contains(UInt8(ascii: "_")) { return .xForwardedUnderscored }
+        if name.contains(UInt8(ascii: "_")) || name.contains(UInt8(ascii: ".")) { return .xForwardedUnderscored }
         return ASCII.equals(name, "x-forwarded-prefix") ? .xForwardedPrefix : .xForwardedOther
     }
 
@@ -119,7 +121,9 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         switch (length, first) {
         case (9, asciiWord("forwarde")): last == asciiWord("orwarded") ? .forwarded : .other
         case (9, asciiWord("x-real-i")): ninth == 0x70 ? .xRealIP : .other
-        case (9, asciiWord("x-real\u{7F}i")), (9, asciiWord("x\u{7F}real-i")), (9, asciiWord("x\u{7F}real\u{7F}i")):
+        case (9, asciiWord("x-real\u{7F}i")), (9, asciiWord("x\u{7F}real-i")), (9, asciiWord("x\u{7F}real\u{7F}i")),
+            (9, asciiWord("x-real.i")), (9, asciiWord("x.real-i")), (9, asciiWord("x.real.i")),
+            (9, asciiWord("x.real\u{7F}i")), (9, asciiWord("x\u{7F}real.i")):
             ninth == 0x70 ? .xForwardedUnderscored : .other
         case (10, asciiWord("connecti")): last == asciiWord("nnection") ? .connection : .other
         case (10, asciiWord("keep-ali")): last == asciiWord("ep-alive") ? .keepAlive : .other

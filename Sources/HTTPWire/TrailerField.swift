@@ -78,15 +78,11 @@ enum TrailerField {
         }
     }
 
-    /// Whether a name begins with `X-Forwarded-`, an underscore being as good as a hyphen.
+    /// Whether a name begins with `X-Forwarded-`, compared as ``FieldNames`` does.
     private static func isXForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
         let text: StaticString = "x-forwarded-"
         let prefix = UnsafeRawBufferPointer(text)
         guard name.count > prefix.count else { return false }
-        for (index, byte) in prefix.enumerated() {
-            let octet = name[index] == UInt8(ascii: "_") ? UInt8(ascii: "-") : ASCII.lowered(name[index])
-            if octet != byte { return false }
-        }
-        return true
+        return zip(name, prefix).allSatisfy { FieldNames.folded($0) == $1 }
     }
 }

@@ -152,7 +152,8 @@ struct RequestTests {
         }
         for name in [
             "X_Forwarded_For", "x-forwarded_for", "X_FORWARDED-HOST", "X_Forwarded_Proto", "X_Forwarded_Client_Cert",
-            "X-Forwarded-Client_Cert", "X-Forwarded_By", "X_Real-IP", "x-real_ip", "X_REAL_IP",
+            "X-Forwarded-Client_Cert", "X-Forwarded_By", "X_Real-IP", "x-real_ip", "X_REAL_IP", "X.Forwarded.For",
+            "X-Forwarded.Host", "X-Forwarded-Client.Cert", "X.Real.IP", "X_Real.IP",
         ] {
             #expect(try classified(name) == .xForwardedUnderscored, "\(name)")
         }
@@ -163,7 +164,9 @@ struct RequestTests {
 
     /// What a name means that is not known itself.
     private func unknown(_ name: String) -> KnownField {
-        name.count > 12 && name.lowercased().hasPrefix("x-forwarded-") ? .xForwardedOther : .other
+        let folded = name.lowercased().replacing(".", with: "-")
+        guard name.count > 12 && folded.hasPrefix("x-forwarded-") || folded == "x-real-ip" else { return .other }
+        return name.contains(".") ? .xForwardedUnderscored : .xForwardedOther
     }
 
     private func classified(_ name: String) throws -> KnownField {

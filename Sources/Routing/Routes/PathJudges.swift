@@ -28,12 +28,12 @@ extension Route {
 
     /// The same route, whose backend hears of no path but the one that a service was asked about.
     ///
-    /// Some frameworks take the path from a field that IIS sets, also where a client sends it, and many an underscore for a hyphen.
+    /// Some frameworks take the path from a field that IIS sets, also where a client sends it, and many an underscore or a dot for a hyphen.
     var withoutOtherPaths: Self {
         guard case .service = self.authentication else { return self }
         var route = self
         for name in ["original", "rewrite"] {
-            route.requestHeaders.remove += ["x-\(name)-url", "x_\(name)_url", "x-\(name)_url", "x_\(name)-url"]
+            route.requestHeaders.remove += "-_.".flatMap { first in "-_.".map { "x\(first)\(name)\($0)url" } }
         }
         return route
     }
