@@ -81,10 +81,17 @@ struct SignInCookies: Sendable {
             for: exchange,
             raw,
             in: lines,
-            write: { self.writeOthers(in: lines, of: parser, raw, to: $0) },
+            write: { memory in
+                // If the client left out the spaces, there may be no room to add them.
+                self.writeOthers(in: lines, of: parser, raw, separator: "; ", to: memory)
+                    ?? self.writeOthers(in: lines, of: parser, raw, separator: ";", to: memory)
+            },
             goOn
         )
-        return changed ?? .refusal(Refusal(.malformedRequest))
+        if let changed { return changed }
+        // The exchange still has the pool of its previous request.
+        exchange.pool = nil
+        return .refusal(Refusal(.malformedRequest))
     }
 
     /// Writes the lines without their Cookie fields, then one with the other cookies; nil where that is longer than before.
@@ -92,6 +99,7 @@ struct SignInCookies: Sendable {
         in lines: ByteRange,
         of parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,
+        separator: StaticString,
         to memory: UnsafeMutableRawBufferPointer
     ) -> Int? {
         var length = 0
@@ -115,7 +123,7 @@ struct SignInCookies: Sendable {
             var pairs = CookiePairs(parser.field(index).value.slice(of: raw))
             while let pair = pairs.next() {
                 guard !self.isOwn(pair) else { continue }
-                if hasOthers { add("; ") } else { add("Cookie: ") }
+                if hasOthers { add(separator) } else { add("Cookie: ") }
                 add(pair.text)
                 hasOthers = true
             }

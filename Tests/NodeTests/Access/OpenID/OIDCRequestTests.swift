@@ -12,4 +12,17 @@ import Testing
             #expect(request["x.groups"] == nil && request["x.other"] == "1" && request["x-groups"] == "ops")
         }
     }
+
+    @Test("cookies without spaces between them are forwarded, and the request is logged")
+    func cookiesWithoutSpaces() async throws {
+        try await SignInSite.run { site, browser in
+            try await browser.signIn()
+            let others = (0..<2_000).map { "c\($0)=1" }.joined(separator: ";")
+            let cookies = "Cookie: \(browser.pairs);\(others)"
+            browser.cookies = []
+            #expect(try browser.open("/second", cookies).status == 200)
+            #expect(site.backend.requests.last?["cookie"] == others)
+            #expect(try await site.log(of: browser.node).contains("/second"))
+        }
+    }
 }
