@@ -58,11 +58,11 @@ struct SignInGates: Sendable {
     func steps(askedBy request: RequestView) -> [SignInSteps] {
         var found: [SignInSteps] = []
         for site in self.sites where site.steps.step(at: request.path) != nil {
-            let name = String(decoding: request.parser.request.host.slice(of: request.bytes), as: UTF8.self)
-                .lowercased()
-            let host = name.hasSuffix(".") ? String(name.dropLast()) : name
-            let patterns = host.indices.filter { host[$0] == "." }.map {
-                Route.Host.wildcard(suffix: String(host[$0...].dropFirst()))
+            let host = request.normalizedHost
+            // No wildcard is longer than a domain name (RFC 1035 section 2.3.4).
+            let tail = Array(host.utf8.suffix(254))
+            let patterns = tail.indices.filter { tail[$0] == UInt8(ascii: ".") }.map {
+                Route.Host.wildcard(suffix: String(decoding: tail[($0 + 1)...], as: UTF8.self))
             }
             let names = Set(patterns + [.exact(host)])
             if site.hosts?.contains(where: { !names.isDisjoint(with: $0) }) != false { found.append(site.steps) }

@@ -64,3 +64,11 @@ package struct RequestView {
         return UnsafeRawBufferPointer("/")
     }
 }
+
+extension RequestView {
+    /// The host as routes name it: in lower case, without a port or a final dot.
+    package var normalizedHost: String {
+        let name = self.parser.request.host.slice(of: self.bytes)
+        return String(decoding: name.dropLast(name.last == UInt8(ascii: ".") ? 1 : 0), as: UTF8.self).lowercased()
+    }
+}
