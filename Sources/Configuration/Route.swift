@@ -54,6 +54,8 @@ package struct Route: Sendable, Equatable {
         package var isTraced = true
         /// How clients authenticate, as the route or else its listener says; nil lets everybody in.
         @Boxed package var authentication: AuthenticationMethod?
+        /// Whether its identity headers are stripped only from requests for its hosts, instead of on the whole listener.
+        package var hasHostScopedIdentity = false
         /// What pages of other origins may do, as the route or else its listener says; nil leaves that to backends.
         @Boxed package var crossOrigin: CrossOrigin?
         /// How answers are changed; each key that is set replaces the listener's.

@@ -101,6 +101,9 @@ struct PartContent: Sendable {
         return fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
             route.countedAs = part.sharesLimits ? part.origin : "\(part.origin) \(index)"
+            if part.source == .kubernetes, route.authentication != access.authentication {
+                route.hasHostScopedIdentity = true
+            }
             return (entry.name, route, field.path)
         }
     }

@@ -5,7 +5,7 @@ struct AccessKeys: Sendable, Equatable {
     private static let authentication = ["basic_auth", "forward_auth", "openid", "jwt"]
     static let names = authentication + ["cors", "request_id"]
 
-    private var authentication: Route.AuthenticationMethod?
+    private(set) var authentication: Route.AuthenticationMethod?
     private(set) var crossOrigin: Route.CrossOrigin?
     private var namesRequests = false
 

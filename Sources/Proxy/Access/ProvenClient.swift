@@ -39,7 +39,7 @@ struct ProvenClient: Sendable {
 struct RequestIdentity {
     /// What was taken out of the request's head.
     var cookies = SignInCookies()
-    /// The fields that say who the client is, once it has proven that.
+    /// The identity headers, if the request's host or its authentication adds to those of the listener.
     var fields: ProvenFields?
     /// The user's name, once it is proven; empty where there is none.
     var user = ""

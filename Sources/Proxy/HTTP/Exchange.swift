@@ -173,6 +173,7 @@ final class Exchange {
         if found.isMatch {
             listener.routeCounts.count(found.place)
             if self.span != nil { Spans.follow(self, by: found.place) }
+            if listener.proven != nil { self.hideHostScopedIdentity(raw, routeAt: found.place) }
         }
         switch found.target {
         case .pool(let index):

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import HTTPWire
 import Routing
 
 /// A listener's routes with all that is made of them, group by group.
@@ -9,6 +10,8 @@ final class ListenerRoutes: Sendable {
     struct Needs {
         /// See `[Route].hiddenHeaders`.
         var hiddenHeaders: Set<String> = []
+        /// Headers that are stripped only for one host pattern; the key nil stands for routes without a host.
+        var hiddenHeadersByHost: [Route.Host?: FieldNames] = [:]
         var identityHeaders: Set<String> = []
         /// Parameters of queries that have tokens.
         var tokenParameters: Set<String> = []
@@ -21,7 +24,12 @@ final class ListenerRoutes: Sendable {
         init() {}
 
         fileprivate init(_ routes: [Route], of listener: Listener) {
-            (self.hiddenHeaders, self.identityHeaders) = (Set(routes.hiddenHeaders), Set(routes.identityHeaders))
+            self.hiddenHeaders = Set(routes.filter { !$0.hasHostScopedIdentity }.hiddenHeaders)
+            for route in routes where route.hasHostScopedIdentity {
+                let names = FieldNames([route].hiddenHeaders)
+                self.hiddenHeadersByHost.merge(route.hostPatterns.map { ($0, names) }) { $0.union($1) }
+            }
+            self.identityHeaders = Set(routes.identityHeaders)
             self.tokenParameters = Set(routes.compactMap { $0.authentication?.tokenParameter })
             self.takesTunnels = routes.contains { !($0.upgrades ?? listener.upgrades).isEmpty }
             self.hasOwnOrigins = routes.contains { $0.crossOrigin != listener.crossOrigin }
@@ -30,6 +38,7 @@ final class ListenerRoutes: Sendable {
 
         fileprivate mutating func add(_ other: Self) {
             self.hiddenHeaders.formUnion(other.hiddenHeaders)
+            self.hiddenHeadersByHost.merge(other.hiddenHeadersByHost) { $0.union($1) }
             self.identityHeaders.formUnion(other.identityHeaders)
             self.tokenParameters.formUnion(other.tokenParameters)
             self.takesTunnels = self.takesTunnels || other.takesTunnels
@@ -96,6 +105,16 @@ final class ListenerRoutes: Sendable {
     /// The access rules by group and route; a list is empty where none of its routes has any.
     var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
 
+    /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
+    func hostScopedHeaders(for request: RequestView, at place: RoutePlace) -> FieldNames? {
+        guard !self.needs.hiddenHeadersByHost.isEmpty else { return nil }
+        var names = self.needs.hiddenHeadersByHost[.exact(request.normalizedHost)]
+        for host in self.groups[place.group].compiled.routes.dropFirst(place.index).first?.hostPatterns ?? [] {
+            if let more = self.needs.hiddenHeadersByHost[host] { names = names?.union(more) ?? more }
+        }
+        return names
+    }
+
     /// What spans need of a route, with its number among all of the listener, from 1; nil where there is no such route.
     func label(at place: RoutePlace) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
@@ -103,4 +122,9 @@ final class ListenerRoutes: Sendable {
         let number = self.layout.starts[place.group] + place.index + 1
         return (routes[place.index].isTraced, routes[place.index].match.path, number)
     }
+}
+
+extension Route {
+    /// Its hosts, or a single nil if it matches every host.
+    fileprivate var hostPatterns: [Host?] { self.match.hosts.isEmpty ? [nil] : self.match.hosts }
 }

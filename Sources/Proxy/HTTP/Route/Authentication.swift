@@ -153,6 +153,13 @@ extension Exchange {
         return ChangedHead.use(without: names, for: self, raw, body) ?? body(raw)
     }
 
+    /// Adds the identity headers of the request's host to those that the listener strips.
+    func hideHostScopedIdentity(_ raw: UnsafeRawBufferPointer, routeAt place: RoutePlace) {
+        let listener = self.connection.listener
+        guard let names = listener.settings.routes.hostScopedHeaders(for: self.view(raw), at: place) else { return }
+        self.identity.fields = ProvenFields(listener.proven, proving: names, .none)
+    }
+
     /// Authenticates a request whose route is known; where that takes time, the request is held.
     func authenticate(
         for route: GatedRoute,
@@ -195,7 +202,7 @@ extension Exchange {
             self.identity.user = client.user
             let names = route.access.identityNames
             if !names.isEmpty {
-                self.identity.fields = ProvenFields(self.connection.listener.proven, proving: names, client.lines)
+                self.identity.fields = ProvenFields(self.proven, proving: names, client.lines)
             }
             let destination = self.goOn(by: route, raw)
             if !cookies.isEmpty { self.changeAnswer(adding: cookies) }
