@@ -27,6 +27,9 @@ package final class RecentMessages: Sendable {
     /// Keeps a message, if it is severe enough.
     func keep(_ message: NodeMessage) {
         guard message.level >= Self.level else { return }
+        // These messages are shown without an admin token, which client addresses require.
+        var message = message
+        message.metadata["client"] = nil
         let text = PlainText.of(message.briefLine, bytesMax: Self.sizeMax)
         let kept = Message(time: Int64(Glibc.time(nil)), level: message.level, text: text)
         self.messages.withLock { messages in

@@ -89,4 +89,12 @@ import Testing
             #expect(line.contains(word) && whole.contains(word))
         }
     }
+
+    @Test func lose_the_client_address_in_the_status() {
+        var message = Self.message
+        message.metadata = ["client": "192.0.2.7", "listener": "web"]
+        let recent = RecentMessages()
+        recent.keep(message)
+        #expect(recent.all.map(\.text) == ["backend is down listener=web"])
+    }
 }
