@@ -17,6 +17,12 @@ extension Route.OpenID {
             $0.text(expecting: "the name of a claim, such as groups")
         }
         let headers = section.field("claim_headers")?.claimHeaders()
+        if hasOwnClient, allowed == nil, outer?.allowed.isEmpty == false {
+            field.warn(
+                "admits every user of the provider, because a route with its own client does not inherit the listener's "
+                    + "allow; repeat allow here, or move it from the listener to the routes that need it"
+            )
+        }
         if let allowed { signIn?.allowed = allowed }
         if let groupsClaim { signIn?.groupsClaim = groupsClaim }
         if let headers { signIn?.claimHeaders = headers }
