@@ -42,6 +42,7 @@ extension Configuration {
         for (listener, field) in listeners {
             circles.check(listener)
             conditions.check(listener, field)
+            FileAliases.check(listener, field)
         }
         checkStickyKeys(section, pools: pools, cluster: cluster)
         Route.OpenID.check(listeners, cluster: cluster)
