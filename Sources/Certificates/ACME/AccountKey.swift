@@ -35,6 +35,8 @@ struct JSONWebKey: Codable, Equatable {
     var x: String
     var y: String
 
+    private enum CodingKeys: String, CodingKey { case crv, kty, x, y }
+
     init(_ key: SigningKey) {
         x = Base64.text(of: key.x, as: .url)
         y = Base64.text(of: key.y, as: .url)
@@ -49,12 +51,16 @@ enum SignedMessage {
         var kid: String?
         var nonce: String?
         var url: String
+
+        private enum CodingKeys: String, CodingKey { case alg, jwk, kid, nonce, url }
     }
 
     private struct Message: Encodable {
         var payload: String
         var protected: String
         var signature: String
+
+        private enum CodingKeys: String, CodingKey { case payload, protected, signature }
     }
 
     /// A body signed by an account, or by its key alone as long as the account does not exist.
@@ -96,4 +102,6 @@ struct BoundAccount: Encodable {
     var payload: String
     var protected: String
     var signature: String
+
+    private enum CodingKeys: String, CodingKey { case payload, protected, signature }
 }

@@ -9,9 +9,13 @@ struct Directory: Decodable, Sendable, Equatable {
     var renewalInfo: String?
     var meta: Meta?
 
+    private enum CodingKeys: String, CodingKey { case newNonce, newAccount, newOrder, renewalInfo, meta }
+
     struct Meta: Decodable, Sendable, Equatable {
         /// The kinds of certificates that can be ordered, with a text about each.
         var profiles: [String: String]?
+
+        private enum CodingKeys: String, CodingKey { case profiles }
     }
 }
 
@@ -21,6 +25,8 @@ struct AuthorityAccount: Decodable, Sendable, Equatable {
     /// URLs at which the authority may reach the operator; missing where it does not keep or show them.
     var contact: [String]?
 
+    private enum CodingKeys: String, CodingKey { case status, contact }
+
     /// Whether the authority takes no more requests of the account, for good.
     var isClosed: Bool { status == "deactivated" || status == "revoked" }
 }
@@ -29,7 +35,13 @@ struct AuthorityAccount: Decodable, Sendable, Equatable {
 ///
 /// What an authority may leave out in one of the states is optional here, whatever state that is.
 struct AuthorityOrder: Decodable, Sendable, Equatable {
-    enum Status: String, Decodable, Sendable { case pending, ready, processing, valid, invalid }
+    enum Status: String, Decodable, Sendable {
+        case pending = "pending"
+        case ready = "ready"
+        case processing = "processing"
+        case valid = "valid"
+        case invalid = "invalid"
+    }
 
     var status: Status
     /// When the authority ends the order if there is no certificate before.
@@ -39,13 +51,26 @@ struct AuthorityOrder: Decodable, Sendable, Equatable {
     var finalize: String?
     var certificate: String?
     var error: AuthorityProblem?
+
+    private enum CodingKeys: String, CodingKey { case status, expires, authorizations, finalize, certificate, error }
 }
 
 /// The account's authorization for a name, with the challenges that prove control over the name.
 struct Authorization: Decodable, Sendable, Equatable {
-    enum Status: String, Decodable, Sendable { case pending, valid, invalid, deactivated, expired, revoked }
+    enum Status: String, Decodable, Sendable {
+        case pending = "pending"
+        case valid = "valid"
+        case invalid = "invalid"
+        case deactivated = "deactivated"
+        case expired = "expired"
+        case revoked = "revoked"
+    }
 
-    struct Identifier: Decodable, Sendable, Equatable { var value: String }
+    struct Identifier: Decodable, Sendable, Equatable {
+        var value: String
+
+        private enum CodingKeys: String, CodingKey { case value }
+    }
 
     struct Challenge: Decodable, Sendable, Equatable {
         var type: String
@@ -53,11 +78,15 @@ struct Authorization: Decodable, Sendable, Equatable {
         var status: String?
         var token: String?
         var error: AuthorityProblem?
+
+        private enum CodingKeys: String, CodingKey { case type, url, status, token, error }
     }
 
     var identifier: Identifier
     var status: Status
     var challenges: [Challenge]?
+
+    private enum CodingKeys: String, CodingKey { case identifier, status, challenges }
 
     /// Why a proof was refused; nil where the authority does not say.
     var error: AuthorityProblem? { challenges?.lazy.compactMap(\.error).first }
@@ -69,6 +98,8 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
     struct Part: Decodable, Sendable, Equatable {
         var detail: String?
         var identifier: Authorization.Identifier?
+
+        private enum CodingKeys: String, CodingKey { case detail, identifier }
 
         fileprivate var text: String {
             [identifier?.value, detail].compactMap(\.self).joined(separator: ": ")
@@ -83,6 +114,8 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
     /// A page on which the operator has to do something first.
     var instance: String?
     var subproblems: [Part]?
+
+    private enum CodingKeys: String, CodingKey { case type, detail, instance, subproblems }
 
     /// Reads the body of a refusal; nil for one that an authority did not write, such as the error page of a proxy in between.
     static func read(_ body: [UInt8]) -> Self? {
@@ -131,9 +164,13 @@ struct RenewalWindow: Sendable, Equatable {
         struct Window: Decodable {
             var start: String
             var end: String
+
+            private enum CodingKeys: String, CodingKey { case start, end }
         }
 
         var suggestedWindow: Window
+
+        private enum CodingKeys: String, CodingKey { case suggestedWindow }
     }
 
     /// Reads an authority's answer; nil when it is not valid.

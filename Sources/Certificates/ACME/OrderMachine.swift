@@ -263,6 +263,8 @@ struct OrderMachine: Sendable {
         var termsOfServiceAgreed = true
         var contact: [String]?
         var externalAccountBinding: BoundAccount?
+
+        private enum CodingKeys: String, CodingKey { case termsOfServiceAgreed, contact, externalAccountBinding }
     }
 
     private func newAccount(_ directory: Directory) -> NewAccount {
@@ -276,11 +278,15 @@ struct OrderMachine: Sendable {
         struct Identifier: Encodable {
             var type: String
             var value: String
+
+            private enum CodingKeys: String, CodingKey { case type, value }
         }
 
         var identifiers: [Identifier]
         var profile: String?
         var replaces: String?
+
+        private enum CodingKeys: String, CodingKey { case identifiers, profile, replaces }
     }
 
     private func newOrder(_ directory: Directory) -> NewOrder {

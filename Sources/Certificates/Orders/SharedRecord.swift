@@ -17,6 +17,13 @@ struct SharedRecord: Codable, Sendable, Hashable {
     /// The contents as JSON.
     var text: String
 
+    private enum CodingKeys: String, CodingKey {
+        case subject = "subject"
+        case generation = "generation"
+        case rank = "rank"
+        case text = "text"
+    }
+
     /// Whether it replaces another one about the same subject.
     func wins(over other: SharedRecord) -> Bool {
         (generation, rank, text) > (other.generation, other.rank, other.text)
@@ -139,6 +146,12 @@ struct SharedAccount: Codable, Sendable, Equatable {
     /// The email address that the authority has; nil for none, and where a member of an earlier release wrote the record.
     var email: String?
 
+    private enum CodingKeys: String, CodingKey {
+        case key = "key"
+        case url = "url"
+        case email = "email"
+    }
+
     /// The thumbprint of the account's public key; nil when the key is not valid.
     var thumbprint: String? { SigningKey(pem: Array(key.utf8)).map { AccountKey(key: $0, url: url).thumbprint } }
 
@@ -168,6 +181,18 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     var account: String
     /// The way in which the name was proved, as ACME calls it; the next order begins with it.
     var proof: String?
+
+    private enum CodingKeys: String, CodingKey {
+        case name = "name"
+        case chain = "chain"
+        case key = "key"
+        case notBefore = "notBefore"
+        case notAfter = "notAfter"
+        case issuer = "issuer"
+        case identifier = "identifier"
+        case account = "account"
+        case proof = "proof"
+    }
 
     /// Reads an issued certificate; nil when it does not match this name and this key.
     init?(name: String, chain: [UInt8], key: SigningKey, account: String) {
@@ -217,6 +242,19 @@ struct Course: Codable, Sendable, Equatable {
     var renewAt: Int?
     /// Whether an operator wants a new certificate at once.
     var isRequested: Bool?
+
+    private enum CodingKeys: String, CodingKey {
+        case owner = "owner"
+        case order = "order"
+        case key = "key"
+        case answers = "answers"
+        case failures = "failures"
+        case error = "error"
+        case retryAt = "retryAt"
+        case tried = "tried"
+        case renewAt = "renewAt"
+        case isRequested = "isRequested"
+    }
 }
 
 /// Times in a record, in seconds since 1970, that can be added and subtracted without an overflow.
