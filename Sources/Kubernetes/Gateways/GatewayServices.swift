@@ -98,11 +98,15 @@ struct GatewayServices {
         var metadata: Metadata
         var spec: ServiceObject.Spec
 
+        private enum CodingKeys: String, CodingKey { case metadata, spec }
+
         struct Metadata: Encodable {
             var name: String
             var labels: [String: String]
             var annotations: [String: String]
             var ownerReferences: [[String: String?]]
+
+            private enum CodingKeys: String, CodingKey { case name, labels, annotations, ownerReferences }
         }
     }
 

@@ -41,6 +41,10 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     /// Only ``serviceLabel`` and those of Apus; of a Namespace all.
     var labels: [String: String]?
 
+    private enum CodingKeys: String, CodingKey {
+        case name, namespace, uid, generation, creationTimestamp, annotations, labels
+    }
+
     /// `NAMESPACE/NAME`, or the name of an object without a namespace.
     var key: String { namespace.map { "\($0)/\(name)" } ?? name }
 

@@ -10,6 +10,8 @@ struct ServiceObject: APIObject {
     var spec: Spec
     var status: LoadBalancerStatus?
 
+    private enum CodingKeys: String, CodingKey { case metadata, spec, status }
+
     struct Spec: Codable, Equatable {
         var type: String?
         var ports: [NamedPort]?
@@ -23,6 +25,11 @@ struct ServiceObject: APIObject {
         var externalTrafficPolicy: String?
         var loadBalancerClass: String?
         var loadBalancerSourceRanges: [String]?
+
+        private enum CodingKeys: String, CodingKey {
+            case type, ports, clusterIP, externalIPs, externalName, ipFamilies, selector, ipFamilyPolicy,
+                externalTrafficPolicy, loadBalancerClass, loadBalancerSourceRanges
+        }
     }
 
     /// Where clients reach it: IP addresses and host names, sorted.
@@ -71,6 +78,8 @@ struct NamedPort: Codable, Equatable {
     /// Nil where it is a name.
     var targetPort: Int?
 
+    private enum CodingKeys: String, CodingKey { case name, port, `protocol`, appProtocol, targetPort }
+
     var isTCP: Bool { self.protocol ?? "TCP" == "TCP" }
 }
 
@@ -94,21 +103,35 @@ struct EndpointSlice: APIObject {
     var ports: [NamedPort]?
     var endpoints: [Endpoint]?
 
+    private enum CodingKeys: String, CodingKey { case metadata, addressType, ports, endpoints }
+
     struct Endpoint: Codable, Equatable {
         var addresses: [String]
         var conditions: Conditions?
         var zone: String?
         var hints: Hints?
+
+        private enum CodingKeys: String, CodingKey { case addresses, conditions, zone, hints }
     }
 
     struct Conditions: Codable, Equatable {
         var ready: Bool?
         var serving: Bool?
         var terminating: Bool?
+
+        private enum CodingKeys: String, CodingKey { case ready, serving, terminating }
     }
 
-    struct Hints: Codable, Equatable { var forZones: [Zone]? }
-    struct Zone: Codable, Equatable { var name: String }
+    struct Hints: Codable, Equatable {
+        var forZones: [Zone]?
+
+        private enum CodingKeys: String, CodingKey { case forZones }
+    }
+    struct Zone: Codable, Equatable {
+        var name: String
+
+        private enum CodingKeys: String, CodingKey { case name }
+    }
 
     /// The key of its Service.
     private var service: String? {
@@ -148,6 +171,8 @@ struct Secret: APIObject {
     /// In Base64: only certificates, keys and hashes of passwords, so that other secrets do not stay in memory.
     private var data: [String: String]?
 
+    private enum CodingKeys: String, CodingKey { case metadata, data }
+
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.secrets.insert(key) }
         objects.changes.concernGateways = true
@@ -180,6 +205,8 @@ struct ConfigMap: APIObject {
 
     var metadata: ObjectMetadata
     var data: [String: String]?
+
+    private enum CodingKeys: String, CodingKey { case metadata, data }
 }
 
 struct Namespace: APIObject {
@@ -188,12 +215,18 @@ struct Namespace: APIObject {
 
     var metadata: ObjectMetadata
 
+    private enum CodingKeys: String, CodingKey { case metadata }
+
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         if let key = (new ?? old)?.metadata.key { objects.changes.namespaces.insert(key) }
         objects.changes.concernGateways = true
     }
 
-    private struct Labelled: Decodable { var labels: [String: String]? }
+    private struct Labelled: Decodable {
+        var labels: [String: String]?
+
+        private enum CodingKeys: String, CodingKey { case labels }
+    }
 
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)

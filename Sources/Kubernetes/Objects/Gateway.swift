@@ -8,6 +8,8 @@ enum GatewayClass: GatewayKind {
     struct Spec: Codable, Equatable {
         var controllerName: String
         var parametersRef: UnreadField?
+
+        private enum CodingKeys: String, CodingKey { case controllerName, parametersRef }
     }
 }
 
@@ -24,16 +26,22 @@ enum Gateway: GatewayKind {
         var addresses: [GatewayStatus.Address]?
         var infrastructure: Infrastructure?
         var tls: Verification?
+
+        private enum CodingKeys: String, CodingKey { case gatewayClassName, listeners, addresses, infrastructure, tls }
     }
 
     struct Infrastructure: Codable, Equatable {
         var annotations: [String: String]?
         var parametersRef: UnreadField?
+
+        private enum CodingKeys: String, CodingKey { case annotations, parametersRef }
     }
 
     struct Verification: Codable, Equatable {
         /// Asks clients for certificates.
         var frontend: UnreadField?
+
+        private enum CodingKeys: String, CodingKey { case frontend }
     }
 
     struct Listener: Codable, Equatable {
@@ -43,27 +51,37 @@ enum Gateway: GatewayKind {
         var `protocol`: String
         var tls: TLS?
         var allowedRoutes: AllowedRoutes?
+
+        private enum CodingKeys: String, CodingKey { case name, hostname, port, `protocol`, tls, allowedRoutes }
     }
 
     struct TLS: Codable, Equatable {
         var certificateRefs: [ObjectReference]?
         /// Where versions before 1.4 ask clients for certificates.
         var frontendValidation: UnreadField?
+
+        private enum CodingKeys: String, CodingKey { case certificateRefs, frontendValidation }
     }
 
     struct AllowedRoutes: Codable, Equatable {
         var namespaces: Namespaces?
         var kinds: [RouteKind]?
+
+        private enum CodingKeys: String, CodingKey { case namespaces, kinds }
     }
 
     struct Namespaces: Codable, Equatable {
         var from: String?
         var selector: LabelSelector?
+
+        private enum CodingKeys: String, CodingKey { case from, selector }
     }
 
     struct RouteKind: Codable, Equatable {
         var group: String?
         var kind: String
+
+        private enum CodingKeys: String, CodingKey { case group, kind }
     }
 }
 
@@ -72,10 +90,14 @@ struct LabelSelector: Codable, Equatable, Sendable {
     var matchLabels: [String: String]?
     var matchExpressions: [Requirement]?
 
+    private enum CodingKeys: String, CodingKey { case matchLabels, matchExpressions }
+
     struct Requirement: Codable, Equatable {
         var key: String
         var `operator`: String
         var values: [String]?
+
+        private enum CodingKeys: String, CodingKey { case key, `operator`, values }
     }
 
     func selects(_ labels: [String: String]) -> Bool {

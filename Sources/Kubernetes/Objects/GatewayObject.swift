@@ -31,7 +31,11 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     var origin: String { "\(Kind.name.lowercased()) \(metadata.key)" }
 
     private enum CodingKeys: CodingKey { case metadata, spec, status }
-    private struct Versioned: Decodable { var resourceVersion: String? }
+    private struct Versioned: Decodable {
+        var resourceVersion: String?
+
+        private enum CodingKeys: String, CodingKey { case resourceVersion }
+    }
 
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
@@ -56,6 +60,8 @@ struct ObjectReference: Codable, Hashable, Sendable {
     var sectionName: String?
     var port: Int?
 
+    private enum CodingKeys: String, CodingKey { case group, kind, namespace, name, sectionName, port }
+
     /// Whether it names an object of a kind, which is also the default.
     func isOf(kind: String, group: String = "") -> Bool { self.kind ?? kind == kind && self.group ?? group == group }
 
@@ -73,4 +79,6 @@ struct GatewayFlaw: Error, Equatable, Sendable {
 }
 
 /// Stands for a field of which Apus reads only whether it is there.
-struct UnreadField: Codable, Equatable, Sendable {}
+struct UnreadField: Codable, Equatable, Sendable {
+    private enum CodingKeys: CodingKey {}
+}

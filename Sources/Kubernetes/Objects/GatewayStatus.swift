@@ -12,6 +12,10 @@ struct StatusCondition: Codable, Equatable, Sendable {
     var observedGeneration: Int?
     var lastTransitionTime: String?
 
+    private enum CodingKeys: String, CodingKey {
+        case type, status, reason, message, observedGeneration, lastTransitionTime
+    }
+
     /// One that holds unless there is a flaw.
     init(_ type: String, unless flaw: GatewayFlaw?) {
         self.init(type, holds: flaw == nil, flaw ?? GatewayFlaw(type, ""))
@@ -52,7 +56,13 @@ struct GatewayClassStatus: GatewayAPIStatus {
     var conditions: [StatusCondition]?
     var supportedFeatures: [Feature]?
 
-    struct Feature: Codable, Equatable { var name: String }
+    private enum CodingKeys: String, CodingKey { case conditions, supportedFeatures }
+
+    struct Feature: Codable, Equatable {
+        var name: String
+
+        private enum CodingKeys: String, CodingKey { case name }
+    }
 
     func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
         var next = self
@@ -68,9 +78,13 @@ struct GatewayStatus: GatewayAPIStatus {
     var conditions: [StatusCondition]?
     var listeners: [Listener]?
 
+    private enum CodingKeys: String, CodingKey { case addresses, conditions, listeners }
+
     struct Address: Codable, Equatable {
         var type: String?
         var value: String?
+
+        private enum CodingKeys: String, CodingKey { case type, value }
     }
 
     struct Listener: Codable, Equatable {
@@ -78,6 +92,8 @@ struct GatewayStatus: GatewayAPIStatus {
         var supportedKinds: [Gateway.RouteKind]?
         var attachedRoutes: Int
         var conditions: [StatusCondition]
+
+        private enum CodingKeys: String, CodingKey { case name, supportedKinds, attachedRoutes, conditions }
     }
 
     func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {
@@ -96,10 +112,14 @@ struct GatewayStatus: GatewayAPIStatus {
 struct RouteStatus: GatewayAPIStatus {
     var parents: [Parent]
 
+    private enum CodingKeys: String, CodingKey { case parents }
+
     struct Parent: Codable, Equatable {
         var parentRef: ObjectReference
         var controllerName: String
         var conditions: [StatusCondition]?
+
+        private enum CodingKeys: String, CodingKey { case parentRef, controllerName, conditions }
     }
 
     func replacing(_ present: Self?, with stamp: StatusStamp) -> Self? {

@@ -6,45 +6,65 @@ struct Ingress: APIObject {
     var spec: Spec
     var status: LoadBalancerStatus?
 
+    private enum CodingKeys: String, CodingKey { case metadata, spec, status }
+
     struct Spec: Codable, Equatable {
         var ingressClassName: String?
         var defaultBackend: Backend?
         var tls: [TLS]?
         var rules: [Rule]?
+
+        private enum CodingKeys: String, CodingKey { case ingressClassName, defaultBackend, tls, rules }
     }
 
     struct TLS: Codable, Equatable {
         var hosts: [String]?
         var secretName: String?
+
+        private enum CodingKeys: String, CodingKey { case hosts, secretName }
     }
 
     struct Rule: Codable, Equatable {
         var host: String?
         var http: Paths?
+
+        private enum CodingKeys: String, CodingKey { case host, http }
     }
 
-    struct Paths: Codable, Equatable { var paths: [Path] }
+    struct Paths: Codable, Equatable {
+        var paths: [Path]
+
+        private enum CodingKeys: String, CodingKey { case paths }
+    }
 
     struct Path: Codable, Equatable {
         var path: String?
         var pathType: String?
         var backend: Backend
+
+        private enum CodingKeys: String, CodingKey { case path, pathType, backend }
     }
 
     struct Backend: Codable, Equatable {
         /// Nil where it is another kind of resource.
         var service: Service?
+
+        private enum CodingKeys: String, CodingKey { case service }
     }
 
     struct Service: Codable, Hashable {
         var name: String
         var port: Port
+
+        private enum CodingKeys: String, CodingKey { case name, port }
     }
 
     /// A port of a Service, by one of both.
     struct Port: Codable, Hashable {
         var name: String?
         var number: Int?
+
+        private enum CodingKeys: String, CodingKey { case name, number }
 
         var text: String { name ?? "\(number ?? 0)" }
     }
@@ -62,11 +82,19 @@ struct Ingress: APIObject {
 struct LoadBalancerStatus: Codable, Equatable {
     var loadBalancer: Addresses?
 
-    struct Addresses: Codable, Equatable { var ingress: [Address]? }
+    private enum CodingKeys: String, CodingKey { case loadBalancer }
+
+    struct Addresses: Codable, Equatable {
+        var ingress: [Address]?
+
+        private enum CodingKeys: String, CodingKey { case ingress }
+    }
 
     struct Address: Codable, Hashable {
         var ip: String?
         var hostname: String?
+
+        private enum CodingKeys: String, CodingKey { case ip, hostname }
     }
 
     var addresses: [Address] { loadBalancer?.ingress ?? [] }
@@ -79,5 +107,11 @@ struct IngressClass: APIObject {
     var metadata: ObjectMetadata
     var spec: Spec
 
-    struct Spec: Codable, Equatable { var controller: String? }
+    private enum CodingKeys: String, CodingKey { case metadata, spec }
+
+    struct Spec: Codable, Equatable {
+        var controller: String?
+
+        private enum CodingKeys: String, CodingKey { case controller }
+    }
 }

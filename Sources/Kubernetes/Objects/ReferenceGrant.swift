@@ -7,6 +7,8 @@ struct ReferenceGrant: APIObject {
     var metadata: ObjectMetadata
     var spec: Spec
 
+    private enum CodingKeys: String, CodingKey { case metadata, spec }
+
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
         objects.changes.concernGateways = true
     }
@@ -14,12 +16,16 @@ struct ReferenceGrant: APIObject {
     struct Spec: Codable, Equatable {
         var from: [User]
         var to: [Target]
+
+        private enum CodingKeys: String, CodingKey { case from, to }
     }
 
     struct User: Codable, Equatable {
         var group: String
         var kind: String
         var namespace: String
+
+        private enum CodingKeys: String, CodingKey { case group, kind, namespace }
     }
 
     struct Target: Codable, Equatable {
@@ -27,6 +33,8 @@ struct ReferenceGrant: APIObject {
         var kind: String
         /// Nil for all of the kind.
         var name: String?
+
+        private enum CodingKeys: String, CodingKey { case group, kind, name }
     }
 }
 

@@ -22,6 +22,8 @@ struct RouteSpec: Codable, Equatable, Sendable {
     var hostnames: [String]?
     var rules: [Rule]?
 
+    private enum CodingKeys: String, CodingKey { case parentRefs, hostnames, rules }
+
     struct Rule: Codable, Equatable {
         var matches: [Match]?
         var filters: [Filter]?
@@ -29,11 +31,17 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var timeouts: Timeouts?
         var retry: UnreadField?
         var sessionPersistence: UnreadField?
+
+        private enum CodingKeys: String, CodingKey {
+            case matches, filters, backendRefs, timeouts, retry, sessionPersistence
+        }
     }
 
     struct Timeouts: Codable, Equatable {
         var request: String?
         var backendRequest: String?
+
+        private enum CodingKeys: String, CodingKey { case request, backendRequest }
     }
 
     struct Backend: Codable, Equatable {
@@ -45,6 +53,8 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var weight: Int?
         var filters: [Filter]?
 
+        private enum CodingKeys: String, CodingKey { case group, kind, namespace, name, port, weight, filters }
+
         var reference: ObjectReference { .init(group: group, kind: kind, namespace: namespace, name: name, port: port) }
     }
 
@@ -55,12 +65,16 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var headers: [Comparison]?
         var queryParams: [Comparison]?
         var method: Method?
+
+        private enum CodingKeys: String, CodingKey { case path, headers, queryParams, method }
     }
 
     struct Comparison: Codable, Equatable {
         var type: String?
         var name: String?
         var value: String?
+
+        private enum CodingKeys: String, CodingKey { case type, name, value }
     }
 
     enum Method: Codable, Equatable {
@@ -83,6 +97,8 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var type: String?
         var service: String?
         var method: String?
+
+        private enum CodingKeys: String, CodingKey { case type, service, method }
     }
 
     // MARK: Filters
@@ -95,17 +111,25 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var urlRewrite: Destination?
         var requestMirror: Mirror?
         var cors: CrossOrigin?
+
+        private enum CodingKeys: String, CodingKey {
+            case type, requestHeaderModifier, responseHeaderModifier, requestRedirect, urlRewrite, requestMirror, cors
+        }
     }
 
     struct FieldChanges: Codable, Equatable {
         var set: [Field]?
         var add: [Field]?
         var remove: [String]?
+
+        private enum CodingKeys: String, CodingKey { case set, add, remove }
     }
 
     struct Field: Codable, Equatable {
         var name: String
         var value: String
+
+        private enum CodingKeys: String, CodingKey { case name, value }
     }
 
     /// Of a redirect or a rewrite, which has only a host and a path.
@@ -115,22 +139,30 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var port: Int?
         var path: PathChange?
         var statusCode: Int?
+
+        private enum CodingKeys: String, CodingKey { case scheme, hostname, port, path, statusCode }
     }
 
     struct PathChange: Codable, Equatable {
         var replaceFullPath: String?
         var replacePrefixMatch: String?
+
+        private enum CodingKeys: String, CodingKey { case replaceFullPath, replacePrefixMatch }
     }
 
     struct Mirror: Codable, Equatable {
         var backendRef: ObjectReference
         var percent: Int32?
         var fraction: Fraction?
+
+        private enum CodingKeys: String, CodingKey { case backendRef, percent, fraction }
     }
 
     struct Fraction: Codable, Equatable {
         var numerator: Int32
         var denominator: Int32?
+
+        private enum CodingKeys: String, CodingKey { case numerator, denominator }
     }
 
     struct CrossOrigin: Codable, Equatable {
@@ -140,6 +172,10 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var exposeHeaders: [String]?
         var allowCredentials: Bool?
         var maxAge: Int?
+
+        private enum CodingKeys: String, CodingKey {
+            case allowOrigins, allowMethods, allowHeaders, exposeHeaders, allowCredentials, maxAge
+        }
     }
 }
 

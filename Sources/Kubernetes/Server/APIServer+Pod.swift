@@ -5,9 +5,15 @@ extension APIServer {
     private struct KeySecret: Codable {
         var metadata: Version
         var data: [String: String]?
+
+        private enum CodingKeys: String, CodingKey { case metadata, data }
     }
 
-    private struct Version: Codable { var resourceVersion: String }
+    private struct Version: Codable {
+        var resourceVersion: String
+
+        private enum CodingKeys: String, CodingKey { case resourceVersion }
+    }
 
     /// The cluster's key file from a Secret that exists; the first pod to find it without one puts `newKey` there.
     package func clusterKeys(inSecret name: String, of namespace: String, newKey: String) async throws(APIFailure)
@@ -30,8 +36,16 @@ extension APIServer {
 
     /// The zone of a Node of Kubernetes; nil where it has none.
     package func zone(ofNode name: String) async throws(APIFailure) -> String? {
-        struct Labelled: Decodable { var labels: [String: String]? }
-        struct Node: Decodable { var metadata: Labelled }
+        struct Labelled: Decodable {
+            var labels: [String: String]?
+
+            private enum CodingKeys: String, CodingKey { case labels }
+        }
+        struct Node: Decodable {
+            var metadata: Labelled
+
+            private enum CodingKeys: String, CodingKey { case metadata }
+        }
         return try await get("/api/v1/nodes/\(name)", as: Node.self).metadata.labels?["topology.kubernetes.io/zone"]
     }
 }

@@ -94,4 +94,6 @@ package struct APIServer: Sendable {
 struct APIStatus: Decodable {
     var code: Int?
     var message: String?
+
+    private enum CodingKeys: String, CodingKey { case code, message }
 }

@@ -89,6 +89,10 @@ struct IngressReporter {
         let type = "Warning"
         let source = ["component": "apus"]
         let count = 1
+
+        private enum CodingKeys: String, CodingKey {
+            case metadata, involvedObject, reason, message, firstTimestamp, lastTimestamp, type, source, count
+        }
     }
 
     /// The object that an origin names, with its group and kind.

@@ -47,11 +47,15 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
     private struct List: Decodable {
         var metadata: Position
         var items: [Item]?
+
+        private enum CodingKeys: String, CodingKey { case metadata, items }
     }
 
     private struct Position: Decodable {
         var resourceVersion: String?
         var `continue`: String?
+
+        private enum CodingKeys: String, CodingKey { case resourceVersion, `continue` }
     }
 
     /// An object that cannot be read is left out alone.
@@ -133,7 +137,11 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         var status: APIStatus?
 
         private enum CodingKeys: CodingKey { case type, object }
-        private struct Versioned: Decodable { var metadata: Position }
+        private struct Versioned: Decodable {
+            var metadata: Position
+
+            private enum CodingKeys: String, CodingKey { case metadata }
+        }
 
         init(from decoder: any Decoder) throws {
             let fields = try decoder.container(keyedBy: CodingKeys.self)

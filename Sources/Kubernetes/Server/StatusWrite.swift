@@ -21,6 +21,8 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
     private struct Patch: Encodable {
         var metadata: [String: String]
         var status: Kind.Status
+
+        private enum CodingKeys: String, CodingKey { case metadata, status }
     }
 
     func report(in objects: KnownObjects, at time: String) -> IngressReporter.Report? {
