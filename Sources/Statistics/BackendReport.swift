@@ -48,19 +48,21 @@ package struct BackendReport: Sendable, Equatable {
     package init() {}
 
     package enum State: String, Sendable, Codable, CaseIterable {
-        case up
+        case up = "up"
         /// Its health check failed, live traffic ejected it, or its host name has no address.
-        case down
+        case down = "down"
         /// Its first health check has not ended.
-        case unchecked
+        case unchecked = "unchecked"
         /// It gets no new work and finishes the old.
-        case draining
+        case draining = "draining"
     }
 
     /// Why a backend is down, in words, and for how long.
     package struct Down: Sendable, Equatable, Codable {
         package var reason: String
         package var seconds: Double
+
+        private enum CodingKeys: String, CodingKey { case reason, seconds }
 
         package init(reason: String, seconds: Double) {
             self.reason = reason
@@ -72,6 +74,8 @@ package struct BackendReport: Sendable, Equatable {
     package struct InFlight: Sendable, Equatable, Codable {
         package var local = 0
         package var cluster = 0
+
+        private enum CodingKeys: String, CodingKey { case local, cluster }
 
         package init(local: Int = 0, cluster: Int = 0) {
             self.local = local
@@ -119,6 +123,8 @@ package struct BackendReport: Sendable, Equatable {
         package var member: String
         package var state: State
         package var reason: String?
+
+        private enum CodingKeys: String, CodingKey { case member, state, reason }
     }
 }
 

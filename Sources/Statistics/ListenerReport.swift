@@ -51,6 +51,8 @@ package struct ListenerReport: Sendable, Equatable, Codable {
         package var version = ""
         package var requests = 0
 
+        private enum CodingKeys: String, CodingKey { case version, requests }
+
         package init() {}
 
         package init(_ version: String, requests: Int) { (self.version, self.requests) = (version, requests) }

@@ -49,6 +49,8 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     /// Members that have another one there, which ends at another time.
     package var elsewhere: [ExpiryElsewhere]?
 
+    private enum CodingKeys: String, CodingKey { case user, file, expiry, elsewhere }
+
     package init() {}
 
     package init(user: String, file: String, expiry: Int) {
@@ -60,6 +62,8 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     package struct ExpiryElsewhere: Sendable, Codable, Equatable {
         package var member: String
         package var expiry: Int
+
+        private enum CodingKeys: String, CodingKey { case member, expiry }
     }
 }
 
@@ -71,6 +75,8 @@ package struct OriginFault: Sendable, Hashable, Codable {
     package var level = ""
     /// What is wrong, where, and how to mend it.
     package var text = ""
+
+    private enum CodingKeys: String, CodingKey { case origin, level, text }
 
     package init() {}
 
@@ -90,6 +96,8 @@ package struct LoggedMessage: Sendable, Equatable, Codable {
     /// `notice`, `warning`, `error` or `critical`.
     package var level = ""
     package var text = ""
+
+    private enum CodingKeys: String, CodingKey { case member, also, time, level, text }
 
     package init() {}
 

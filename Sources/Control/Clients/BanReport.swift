@@ -32,6 +32,8 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
         /// Why it could not be read the last time.
         package var error: String?
 
+        private enum CodingKeys: String, CodingKey { case name, entries, error }
+
         package init(name: String, entries: Int, error: String?) {
             (self.name, self.entries, self.error) = (name, entries, error)
         }

@@ -72,6 +72,8 @@ enum BanRoutes {
         var limit: Int?
         var reason: String?
         var from: String?
+
+        private enum CodingKeys: String, CodingKey { case client, expires, limit, reason, from }
     }
 }
 

@@ -9,12 +9,16 @@ package struct TopReport: Sendable, Equatable, Codable {
         package var failures: Int?
         /// Of a client: its requests in each minute, the present one first.
         package var minutes: [Int]?
+
+        private enum CodingKeys: String, CodingKey { case name, requests, failures, minutes }
     }
 
     package struct List: Sendable, Equatable, Codable {
         package var rows: [Row]
         /// By how much a count may be too low; what has no row has no more than the last row and this.
         package var error: Int
+
+        private enum CodingKeys: String, CodingKey { case rows, error }
 
         fileprivate init(_ top: TopCounts, most: Int) {
             (rows, error) = (top.first(most).map { Row(name: $0.key, requests: $0.value) }, top.error)
@@ -29,6 +33,8 @@ package struct TopReport: Sendable, Equatable, Codable {
     package var failures: List
     /// Living members whose requests are missing.
     package var missing: [String]
+
+    private enum CodingKeys: String, CodingKey { case minutes, requests, clients, paths, failures, missing }
 
     /// `most`: Rows of each list.
     package init(_ top: TopMinutes, missing: [String], most: Int) {

@@ -57,5 +57,7 @@ enum AdditionBody {
         var address: String?
         var weight: Int?
         var expires: String?
+
+        private enum CodingKeys: String, CodingKey { case address, weight, expires }
     }
 }

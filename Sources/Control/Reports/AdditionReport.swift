@@ -12,8 +12,8 @@ package struct AdditionReport: Sendable, Equatable, JSONRecord {
 
     package enum Change: String, Sendable, Equatable, Codable {
         /// The pool has the backend.
-        case added
-        case removed
+        case added = "added"
+        case removed = "removed"
     }
 
     /// A report to be read into.
@@ -48,4 +48,6 @@ package struct AdditionReport: Sendable, Equatable, JSONRecord {
 /// The body of `/v1/additions`.
 struct AdditionsDocument: Codable {
     var additions: [AdditionReport]
+
+    private enum CodingKeys: String, CodingKey { case additions }
 }

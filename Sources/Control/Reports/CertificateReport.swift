@@ -53,4 +53,6 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
 /// The body of `/v1/certificates`.
 struct CertificatesDocument: Codable {
     var certificates: [CertificateReport]
+
+    private enum CodingKeys: String, CodingKey { case certificates }
 }

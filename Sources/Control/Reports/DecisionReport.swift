@@ -2,11 +2,11 @@
 package struct DecisionReport: Sendable, Equatable, JSONRecord {
     /// What is decided about a backend.
     package enum Change: String, Sendable, Equatable, Codable {
-        case weight
+        case weight = "weight"
         /// That it gets no new work.
-        case drain
-        case added
-        case removed
+        case drain = "drain"
+        case added = "added"
+        case removed = "removed"
     }
 
     package var pool = ""
@@ -42,4 +42,6 @@ package struct DecisionReport: Sendable, Equatable, JSONRecord {
 /// The body of `/v1/decisions`.
 struct DecisionsDocument: Codable {
     var decisions: [DecisionReport]
+
+    private enum CodingKeys: String, CodingKey { case decisions }
 }

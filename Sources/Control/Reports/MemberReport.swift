@@ -32,13 +32,13 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
     package var isOwn = false
 
     package enum State: String, Sendable, Equatable, Codable, CaseIterable {
-        case alive
+        case alive = "alive"
         /// Some member had no answer from it.
-        case suspect
+        case suspect = "suspect"
         /// It did not answer for long enough.
-        case dead
+        case dead = "dead"
         /// It announced that it leaves.
-        case left
+        case left = "left"
     }
 
     /// A report to be read into.
@@ -106,4 +106,6 @@ package struct MemberReport: Sendable, Equatable, JSONRecord {
 /// The body of `/v1/members`.
 struct MembersDocument: Codable {
     var members: [MemberReport]
+
+    private enum CodingKeys: String, CodingKey { case members }
 }

@@ -10,6 +10,8 @@ package struct PathsReport: Sendable, Equatable, Codable {
         /// Whether it answered the question which members it reaches.
         package var answer: Answer
 
+        private enum CodingKeys: String, CodingKey { case name, address, living, answer }
+
         /// States what is known of a member.
         package init(name: String, address: String, living: Bool = true, answer: Answer = .told) {
             self.name = name
@@ -22,11 +24,11 @@ package struct PathsReport: Sendable, Equatable, Codable {
     /// Whether a member answered the question which others it reaches.
     package enum Answer: String, Sendable, Equatable, Codable {
         /// It answered which members it reaches.
-        case told
+        case told = "told"
         /// It runs a release that cannot answer that.
-        case older
+        case older = "older"
         /// It could not be asked over TCP, or did not answer in time.
-        case silent
+        case silent = "silent"
     }
 
     /// A path from one member to another on which UDP, TCP or both do not get through, or may not.
@@ -67,6 +69,8 @@ package struct PathsReport: Sendable, Equatable, Codable {
     package var passing: Int
     /// All other paths from members that answered.
     package var faults: [Fault]
+
+    private enum CodingKeys: String, CodingKey { case members, passing, faults }
 
     package init(members: [Member], passing: Int, faults: [Fault]) {
         self.members = members

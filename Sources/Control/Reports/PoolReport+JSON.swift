@@ -32,6 +32,8 @@ extension PoolReport {
         var backend: String
         var state: BackendReport.State
         var reason: String?
+
+        private enum CodingKeys: String, CodingKey { case backend, state, reason }
     }
 
     /// The most backends that are told of.
@@ -136,4 +138,6 @@ struct PoolsDocument: Codable {
     var pools: [PoolReport]
     /// nil where nothing is wrong with what adds to the configuration file.
     var faults: [OriginFault]?
+
+    private enum CodingKeys: String, CodingKey { case pools, faults }
 }

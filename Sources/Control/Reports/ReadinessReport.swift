@@ -8,6 +8,8 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
         /// Why, in words for an operator.
         package var detail: String
 
+        private enum CodingKeys: String, CodingKey { case ok, detail }
+
         package init(ok: Bool, detail: String) {
             self.ok = ok
             self.detail = detail
@@ -42,6 +44,8 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
 struct LivenessReport: Codable, Equatable {
     var live: Bool
     var checks: [String: ReadinessReport.Check]
+
+    private enum CodingKeys: String, CodingKey { case live, checks }
 
     init(live: Bool) {
         self.live = live

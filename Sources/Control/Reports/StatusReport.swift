@@ -26,6 +26,8 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         /// The bound address (`127.0.0.1:8080`, `[::1]:8080` or `unix:/path`): never port 0.
         package var address: String
 
+        private enum CodingKeys: String, CodingKey { case name, address }
+
         package init(name: String, address: String) {
             self.name = name
             self.address = address

@@ -6,6 +6,8 @@ package struct RolloutReport: Sendable, Equatable, Codable {
         package var hosts: [String]
         /// Nil before it has begun.
         package var began: Double?
+
+        private enum CodingKeys: String, CodingKey { case hosts, began }
     }
 
     package var id: String
@@ -23,6 +25,10 @@ package struct RolloutReport: Sendable, Equatable, Codable {
     package var note: String?
     package var reasons: [String]?
 
+    private enum CodingKeys: String, CodingKey {
+        case id, number, hash, base, state, steps, began, ended, by, note, reasons
+    }
+
     package init(_ rollout: Rollout) {
         func seconds(_ time: UInt64) -> Double? { time == 0 ? nil : Double(time) / 1_000 }
         (id, number, hash, base) = (
@@ -39,12 +45,12 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     /// A living member.
     package struct Member: Sendable, Equatable, Codable {
         package enum Part: String, Sendable, Codable {
-            case takes
+            case takes = "takes"
             /// Its host has no section `rollout`.
-            case own
+            case own = "own"
             /// It runs a release without rollouts, or the cluster has no key.
-            case earlier
-            case silent
+            case earlier = "earlier"
+            case silent = "silent"
         }
 
         package var name: String
@@ -53,6 +59,8 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         /// The number of the configuration that it serves.
         package var serves: Int?
         package var errors: [String]?
+
+        private enum CodingKeys: String, CodingKey { case name, host, part, serves, errors }
 
         package init(name: String, host: String, part: Part, serves: Int? = nil, errors: [String]? = nil) {
             (self.name, self.host, self.part, self.serves, self.errors) = (name, host, part, serves, errors)
@@ -68,6 +76,8 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     package var progress: String?
     /// In the answer to a command: the ID of the rollout that it has begun or ended.
     package var id: String?
+
+    private enum CodingKeys: String, CodingKey { case rollouts, settled, members, progress, id }
 
     package init(_ book: RolloutBook, members: [Member], progress: String?) {
         (rollouts, settled, self.members, self.progress) = (

@@ -14,6 +14,8 @@ enum RolloutRoutes {
         var hash: String?
         var offset: Int?
         var data: String
+
+        private enum CodingKeys: String, CodingKey { case hash, offset, data }
     }
 
     fileprivate struct Order: Codable {
@@ -23,6 +25,8 @@ enum RolloutRoutes {
         var requests: Int
         var by: String
         var note: String
+
+        private enum CodingKeys: String, CodingKey { case hash, number, watch, requests, by, note }
     }
 
     static func all(_ desk: any RolloutDesk) -> [RouteTable.Entry] {

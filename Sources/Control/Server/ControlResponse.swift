@@ -90,9 +90,13 @@ struct ControlResponse: Sendable {
 struct ErrorDocument: Codable, Equatable {
     var error: Message
 
+    private enum CodingKeys: String, CodingKey { case error }
+
     struct Message: Codable, Equatable {
         var message: String
         /// Every reason in a line; nil where the message says it all.
         var reasons: [String]?
+
+        private enum CodingKeys: String, CodingKey { case message, reasons }
     }
 }

@@ -27,6 +27,10 @@ struct LoadResults: Codable, Equatable {
     /// Orders that were carried out.
     var orders = 0
 
+    private enum CodingKeys: String, CodingKey {
+        case answers, broken, cut, moved, heldBack, answersByNode, windowAnswers, windowP50, windowP99, p50, p99, orders
+    }
+
     var answered: Int { answers.reduce(0, +) }
     /// What a client would complain about; what was cut off on purpose is not among it.
     var failures: Int { broken + answers[4] }

@@ -19,6 +19,10 @@ package struct RequestRecord: Packable, Codable, Sendable, Equatable {
     /// Why the node has answered or ended it.
     package var reason: String?
 
+    private enum CodingKeys: String, CodingKey {
+        case time, node, listener, client, method, host, path, status, microseconds, bytes, pool, backend, reason
+    }
+
     package init() {}
 
     package mutating func pack(_ packer: inout Packer) {
