@@ -79,6 +79,24 @@ struct TokenTests {
             #expect(throws: KeySet.Fault.self, "\(document)") { try KeySet(document: Array(document.utf8)) }
         }
     }
+
+    @Test("only a small header is decoded before the signature is verified")
+    func limits() {
+        func nested(_ depth: Int) -> String {
+            String(repeating: "[", count: depth) + String(repeating: "]", count: depth)
+        }
+        func error(header value: String, payload: String = "{}") -> TokenFault? {
+            self.fault(
+                [#"{"alg":"ES256","x":\#(value)}"#, payload, "sig"].map { Base64Text.encode($0) }.joined(separator: ".")
+            )
+        }
+        #expect(error(header: nested(31)) == .signature)
+        #expect(error(header: nested(32)) == .malformed)
+        #expect(error(header: #""\"\#(nested(500))""#) == .signature)
+        #expect(error(header: #"["\\",\#(nested(32))]"#) == .malformed)
+        #expect(error(header: "\(Array(0..<200))") == .malformed)
+        #expect(error(header: "1", payload: nested(500)) == .signature)
+    }
 }
 
 /// Text as tokens have it.

@@ -49,6 +49,9 @@ package struct TokenRules: Sendable, Equatable {
 
 /// A JSON Web Token with a valid signature and valid claims (RFC 7519).
 package struct SignedToken: Sendable, Equatable {
+    /// The most JSON values in a header, which has to be decoded before the signature is verified.
+    private static let headerValueLimit = 128
+
     package let claims: Claims
     /// Seconds since 1970 at which it expires; nil for never.
     package let expiry: Double?
@@ -63,7 +66,9 @@ package struct SignedToken: Sendable, Equatable {
     /// - Throws: Why the token is refused.
     package init(_ text: [UInt8], keys: KeySet, rules: TokenRules, now: Int) throws(TokenFault) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-        guard parts.count == 3, let head = Self.object(parts[0]), let claims = Self.object(parts[1]),
+        guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
+            JSONLimits.allow(headerJSON, valueLimit: Self.headerValueLimit), let head = TokenValue.object(headerJSON),
+            let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
             // Extensions that a recipient must understand (RFC 7515 section 4.1.11); none is supported.
             head["crit"] == nil
@@ -78,13 +83,10 @@ package struct SignedToken: Sendable, Equatable {
                 && candidate.key.isValid(signature, of: signed, by: algorithm)
         }
         guard isSigned else { throw .signature }
+        guard let claims = TokenValue.object(payload) else { throw .malformed }
         self.claims = Claims(claims)
         expiry = claims["exp"]?.number
         try check(rules, now: Double(now))
-    }
-
-    private static func object(_ part: some Collection<UInt8>) -> [String: TokenValue]? {
-        Base64.decode(Array(part), as: .url).flatMap(TokenValue.object)
     }
 
     /// Checks its time and its claims.

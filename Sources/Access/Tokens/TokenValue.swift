@@ -1,3 +1,4 @@
+import Base
 import FoundationEssentials
 
 /// A value of JSON in a token or a set of keys.
@@ -38,9 +39,10 @@ package enum TokenValue: Sendable, Equatable, Codable {
         }
     }
 
-    /// The object that bytes are; nil for anything else.
+    /// Decodes a JSON object; nil for anything else, and for an object that exceeds ``JSONLimits``.
     static func object(_ bytes: [UInt8]) -> [String: TokenValue]? {
-        try? JSONDecoder().decode([String: TokenValue].self, from: Data(bytes))
+        guard JSONLimits.allow(bytes) else { return nil }
+        return try? JSONDecoder().decode([String: TokenValue].self, from: Data(bytes))
     }
 
     /// The text; nil for another value.

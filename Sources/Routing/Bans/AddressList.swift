@@ -76,7 +76,7 @@ package final class AddressList: Sendable {
     /// Reads lines that begin with an address, CrowdSec's CSV and JSON, and Spamhaus's lines of JSON.
     private static func networks(in bytes: [UInt8]) throws(Fault) -> [IPNetwork] {
         let text = Document.text(of: bytes).trimmingPrefix("\u{FEFF}")
-        if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first),
+        if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first), JSONLimits.allow(text.utf8),
             let whole = try? JSONDecoder().decode(ListedValue?.self, from: Data(text.utf8)) ?? ListedValue()
         {
             return whole.texts.compactMap { IPNetwork($0) }
@@ -86,7 +86,9 @@ package final class AddressList: Sendable {
             let words = line.prefix { $0 != UInt8(ascii: "#") && $0 != UInt8(ascii: ";") }
                 .split { $0 <= 32 || $0 == UInt8(ascii: ",") }.map { Substring($0) }
             guard let first = words.first, first != "id" else { continue }
-            if first.hasPrefix("{"), let value = try? JSONDecoder().decode(ListedValue.self, from: Data(line)) {
+            if first.hasPrefix("{"), JSONLimits.allow(line),
+                let value = try? JSONDecoder().decode(ListedValue.self, from: Data(line))
+            {
                 networks += value.texts.compactMap { IPNetwork($0) }
             } else if let network = IPNetwork(first) ?? words.lazy.compactMap(self.scoped).first {
                 networks.append(network)
