@@ -259,5 +259,6 @@ apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:
   name: nginx
+  labels: {apus/dedicated: "true"}
 spec:
   controller: k8s.io/ingress-nginx

@@ -154,4 +154,19 @@ struct HostTests {
             Set(outcome.targets).count == 2 && outcome.targets.allSatisfy { $0.count < 200 } && outcome.faults == []
         )
     }
+
+    @Test("a dedicated class is served only by the nodes that name it", arguments: ["nginx", "internal"])
+    func dedicatedClasses(own: String) throws {
+        var world = try World(", class: \(own)")
+        for name in ["nginx", "internal"] {
+            try world.ingress("shop/\(name)", host: "\(name).test", spec: #""ingressClassName": "\#(name)""#)
+            try world.add(
+                IngressClass.self,
+                name,
+                #""spec": {"controller": "k8s.io/ingress-nginx"}"#,
+                metadata: #", "labels": {"apus/dedicated": "true"}"#
+            )
+        }
+        #expect(world.join().targets == ["web.80@\(own).shop"])
+    }
 }

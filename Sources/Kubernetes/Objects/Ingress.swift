@@ -103,6 +103,8 @@ struct LoadBalancerStatus: Codable, Equatable {
 struct IngressClass: APIObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.classes }
+    /// A class with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
+    static let dedicatedLabel = ObjectMetadata.ownLabelPrefix + "dedicated"
 
     var metadata: ObjectMetadata
     var spec: Spec

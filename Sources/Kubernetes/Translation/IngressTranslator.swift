@@ -141,7 +141,9 @@ extension KubernetesSource {
     fileprivate func serves(_ ingress: Ingress, in objects: KnownObjects) -> Bool {
         guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {
-            return objects.classes[name].map { $0.spec.controller == controller } ?? (name == className)
+            guard let ingressClass = objects.classes[name] else { return name == className }
+            let isDedicated = ingressClass.metadata.labels?[IngressClass.dedicatedLabel] == "true"
+            return ingressClass.spec.controller == controller && (name == className || !isDedicated)
         }
         return ingress.metadata.annotations?[IngressAnnotations.classKey].map { $0 == className } ?? servesClassless
     }

@@ -32,6 +32,7 @@ apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:
   name: {{ .Values.class.name }}
+  labels: {apus/dedicated: "true"}
   {{- if .Values.class.default }}
   annotations: {ingressclass.kubernetes.io/is-default-class: "true"}
   {{- end }}
