@@ -1,5 +1,6 @@
 """The program that is recorded: its commands, its nodes and their admin API."""
 
+import atexit
 import http.client
 import json
 import os
@@ -53,6 +54,8 @@ class Node:
         with open(configuration + ".log", "w", encoding="utf-8") as log:
             descriptors = [one.fileno() for _, one in sockets]
             self.process = subprocess.Popen(words, stdout=log, stderr=log, pass_fds=descriptors)
+        # Also covers a node that never becomes ready.
+        atexit.register(self.kill)
         until("a node to begin", lambda: self.process.poll() is not None or self.ask("GET", "/readyz")[0] == 200)
         if self.process.poll() is not None:
             with open(log.name, encoding="utf-8") as said:

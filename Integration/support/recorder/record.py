@@ -22,6 +22,7 @@ import tempfile
 import answers
 import backends
 import commands
+import features
 import kept
 import shape
 import traffic
@@ -88,10 +89,19 @@ class Recorder:
         for node in nodes:
             until("the members", lambda: [one["ready"] for one in node.tell("/v1/members")["members"]] == [True] * 2)
         until("a backend to be down", lambda: '"down"' in nodes[0].ask("GET", "/v1/pools")[2])
+        until("a name to be resolved", lambda: '"current"' in nodes[0].ask("GET", "/v1/pools")[2])
         return *nodes, health.getsockname()
+
+    def start_features(self):
+        """Starts the node of features.yaml."""
+        os.mkdir(f"{self.work}/features")
+        write_lines(f"{self.work}/banned.txt", ["203.0.113.0/24"])
+        file = self.configure("features.yaml", "features.yaml", one=backends.start("one", backends.Web))
+        return self.start(file, f"{self.work}/features.sock")
 
     def record_words(self, folder):
         """Records what nodes and commands say."""
+        single = self.start_features()
         node, other, health = self.start_cluster()
         shutil.copyfile(f"{self.work}/lb-1.yaml", f"{self.work}/good.yaml")
         with open(f"{self.work}/bad.yaml", "w", encoding="utf-8") as file:
@@ -100,7 +110,6 @@ class Recorder:
         shared = traffic.ask(health, "/readyz").partition("\r\n\r\n")[2]
         shape.merge(said, shape.of_json(json.loads(shared), "GET /readyz on a shared socket"))
         calls = commands.of_calls(self.program, self.work, node.admin)
-        shape.write(f"{folder}/commands.txt", calls | commands.of_options(self.program))
         traffic.pass_through(node, f"{self.work}/tls.pem")
         until("a datagram to be lost", lambda: "datagrams_lost" in node.ask("GET", "/metrics")[2])
         until("a packet to be counted", lambda: "quic_packets_total{" in node.ask("GET", "/metrics")[2])
@@ -108,12 +117,19 @@ class Recorder:
         other.end()
         until("a member to have left", lambda: '"left"' in node.ask("GET", "/v1/members")[2])
         shape.merge(said, shape.of_json(node.tell("/v1/members"), "GET /v1/members"))
-        shape.write(f"{folder}/answers.txt", said)
+        features.of_cluster(features.Routes(self.program, node, said, calls))
         node.end()
+        routes = features.Routes(self.program, single, said, calls)
+        features.of_traffic(routes)
+        features.of_changes(routes, self.work)
+        single.end()
+        shape.write(f"{folder}/answers.txt", said)
+        shape.write(f"{folder}/commands.txt", calls | commands.of_options(self.program))
         entries = {}
-        with open(f"{self.work}/access-1.log", encoding="utf-8") as file:
-            for entry in map(json.loads, file):
-                shape.merge(entries, shape.of_json(entry, subject(entry)))
+        for name in ["1", "features"]:
+            with open(f"{self.work}/access-{name}.log", encoding="utf-8") as file:
+                for entry in map(json.loads, file):
+                    shape.merge(entries, shape.of_json(entry, subject(entry)))
         shape.write(f"{folder}/access-log.txt", entries)
 
     def record_files(self, folder):

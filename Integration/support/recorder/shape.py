@@ -8,6 +8,10 @@ import re
 
 # Keys whose values must not change either.
 CHOSEN = {"algorithm", "error", "grpc_status", "protocol", "reason", "state", "status", "tls"}
+# Keys that are null or not, depending on timing. Only their names are recorded.
+NULLABLE = {"last_success", "next_seconds", "ordered_by"}
+# Keys that are present only shortly after a request. ReleasedReportTests covers them.
+TRANSIENT = {"p50_seconds number", "p99_seconds number"}
 TYPES = {str: "text", bool: "true or false", int: "number", float: "number", type(None): "null"}
 
 
@@ -18,7 +22,7 @@ def of_json(value, name):
         for element in value:
             merge(shape, of_json(element, f"{name}[]"))
     elif isinstance(value, dict):
-        shape[name] = {f"{key} {kind(key, part)}" for key, part in value.items()}
+        shape[name] = {f"{key} {kind(key, part)}" for key, part in value.items()} - TRANSIENT
         for key, part in value.items():
             if key == "checks":
                 shape[f"{name} checks"] = set(part)
@@ -32,6 +36,11 @@ def kind(key, value):
     """Returns the type of a key's value, or the value itself if it must not change."""
     if isinstance(value, (dict, list)):
         return "{}" if isinstance(value, dict) else "[]"
+    if key in NULLABLE or key == "error" and (value is None or " " in str(value)):
+        return "present"
+    # The gossip protocol number grows, and messages for people may be reworded.
+    if isinstance(value, int) and key in ["error", "protocol"] or isinstance(value, str) and " " in value:
+        return TYPES[type(value)]
     return json.dumps(value) if key in CHOSEN and value is not None else TYPES[type(value)]
 
 
