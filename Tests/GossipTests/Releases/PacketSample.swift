@@ -43,7 +43,44 @@ struct PacketSample: Equatable {
             $0.end(mark)
             $0.member(record(.alive))
         },
+        sample("additions") {
+            $0.decision(decision(.presence, 3, expiry: 1_800_000_000_000), wall: 1_700_000_000_000)
+            $0.decision(decision(.presence, Decision.removed))
+            $0.decision(decision(.presence, nil))
+            $0.digest(Digest(members: 1, overrides: 2, additions: 3), isAnswer: false)
+        },
+        sample("second-address") {
+            var member = record(.left)
+            member.others = [MiniNetwork.address(4)]
+            member.isClosed = true
+            $0.member(member)
+        },
+        sample("client-counts") {
+            var part = LoadPart(sequence: 2)
+            part.report.clientCounts = [LoadReport.ClientCount(key: CountedKey(rawValue: 5), count: 300, asks: true)]
+            $0.load(part)
+        },
+        sample("path-request", .request) { $0.pathRequest(PathRequest(survey: 11, names: [12, 13])) },
+        sample("path-response", .answer) { $0.pathAnswer(PathAnswer(isOver: true, entries: paths)) },
+        sample("name-request", .request) {
+            for kind in NameList.Question.Kind.allCases { $0.nameRequest(NameList.Question(kind, of: "app.example")) }
+        },
+        sample("name-response", .answer) { $0.nameAnswer(names, to: NameList.Question(.services, of: "app.example")) },
+        opaque("certificate-digest", .packet, .certificateDigest),
+        opaque("certificate-request", .request, .certificateRequest),
+        opaque("certificate-response", .answer, .certificateAnswer),
+        opaque("inquiry", .request, .inquiry),
+        opaque("inquiry-response", .answer, .inquiryAnswer),
     ]
+
+    /// A message whose body gossip passes to another module without interpreting it.
+    private static func opaque(_ name: String, _ kind: SealKind, _ message: MessageKind) -> PacketSample {
+        sample(name, kind) {
+            let mark = $0.begin(message)
+            $0.fixed64(0x0102_0304_0506_0708)
+            $0.end(mark)
+        }
+    }
 
     private static func sample(
         _ name: String,
@@ -82,6 +119,18 @@ struct PacketSample: Equatable {
             expiry: expiry
         )
     }
+
+    private static let paths: [PathAnswer.Entry] = [
+        PathAnswer.Entry(name: 12, result: PathResult(udp: true, tcp: false)),
+        PathAnswer.Entry(name: 13, result: PathResult(udp: nil, tcp: true)),
+    ]
+
+    private static let names = NameList(
+        age: .milliseconds(1_500),
+        addresses: [[192, 0, 2, 1], [UInt8](repeating: 1, count: 16)],
+        services: [NameList.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])],
+        text: Array("10.0.0.2:80".utf8)
+    )
 
     private static let opinions = [
         Opinion(key: BackendKey(rawValue: 8), isUp: true, streak: 9, ageMilliseconds: 10, upForMilliseconds: 11),

@@ -26,6 +26,7 @@ enum Said: Equatable {
     case nameAnswer(NameList.Question, NameList)
     case certificateDigest(UInt64)
     case certificates([UInt8], isAnswer: Bool)
+    case inquiry([UInt8], isResponse: Bool)
     case padding(Int)
     case unreadable(UInt8)
 
@@ -66,7 +67,7 @@ enum Said: Equatable {
         case .nameAnswer:
             guard let question = reader.nameQuestion(), let list = reader.nameList() else { return nil }
             return .nameAnswer(question, list)
-        case .inquiry, .inquiryAnswer: return nil
+        case .inquiry, .inquiryAnswer: return .inquiry(reader.body, isResponse: kind == .inquiryAnswer)
         case .certificateDigest: return reader.fixed64().map(Said.certificateDigest)
         case .certificateRequest, .certificateAnswer:
             return .certificates(reader.body, isAnswer: kind == .certificateAnswer)
