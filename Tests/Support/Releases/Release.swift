@@ -4,6 +4,8 @@ import FoundationEssentials
 package enum Release: String, Sendable, CaseIterable {
     /// The first release.
     case a74541a
+    /// The first recorded release with ACME certificates, bans, OIDC and rollouts.
+    case r52edda9d = "52edda9d"
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]
@@ -27,6 +29,8 @@ package enum Release: String, Sendable, CaseIterable {
     /// Writes a file while this release is being recorded; otherwise does nothing.
     package func record(_ lines: [String], in file: String) throws {
         guard self.rawValue == Self.recorded else { return }
+        let directory = URL(filePath: self.path(of: file)).deletingLastPathComponent()
+        try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         try (lines.joined(separator: "\n") + "\n").write(toFile: self.path(of: file), atomically: true, encoding: .utf8)
     }
 

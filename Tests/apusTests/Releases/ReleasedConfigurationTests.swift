@@ -1,3 +1,4 @@
+import FoundationEssentials
 import TestSupport
 import Testing
 
@@ -5,10 +6,18 @@ import Testing
 
 @Suite("Configurations of releases")
 struct ReleasedConfigurationTests {
-    private static let names = ["minimal", "web", "layer4"]
+    /// The names of a release's configuration files, without their extension.
+    private static func names(of release: Release) throws -> [String] {
+        let files = try FileManager.default.contentsOfDirectory(atPath: release.path(of: "configurations"))
+        return files.filter { $0.hasSuffix(".yaml") }.map { String($0.dropLast(5)) }
+    }
 
-    @Test("they are accepted, and mean what they meant", arguments: Release.allCases, names)
-    func meaning(release: Release, name: String) throws {
+    @Test("they are accepted, and mean what they meant", arguments: Release.allCases)
+    func meaning(release: Release) throws {
+        for name in try Self.names(of: release) { try self.checkMeaning(of: name, in: release) }
+    }
+
+    private func checkMeaning(of name: String, in release: Release) throws {
         let yaml = try release.text(of: "configurations/\(name).yaml")
         let configuration = try Configuration.load(yaml: yaml, file: name) { _ in nil }
         var lines = Meaning.lines(of: configuration, at: name)
@@ -23,7 +32,7 @@ struct ReleasedConfigurationTests {
         #expect(try release.missing(in: file, from: ConfigurationKeys.paths.sorted()) == [])
         let known = Set(try release.lines(of: file))
         var used: Set<String> = []
-        for name in Self.names {
+        for name in try Self.names(of: release) {
             let yaml = try release.text(of: "configurations/\(name).yaml")
             let tree = try #require(YAMLReader.tree(of: yaml, report: FaultReport(file: name)))
             Self.collect(tree, below: "", known: known, &used)
