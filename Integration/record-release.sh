@@ -14,7 +14,7 @@ FOLDER=$APUS_ROOT/Tests/Releases/${1:-}
 require_packages "${APUS_PEER_PACKAGES[@]}"
 build_apus
 log "recording what $APUS says and writes"
-mkdir -p "$FOLDER/packets"
 python3 "$APUS_ROOT/Integration/support/recorder/record.py" "$APUS" "$FOLDER"
+APUS=$APUS "$APUS_ROOT/Integration/checks/stored-state/record.sh" "$FOLDER/stored"
 log "recording what it means"
 APUS_RECORD=$1 swift test --package-path "$APUS_ROOT" --filter Released

@@ -1,0 +1,107 @@
+"""Clients and servers that recording and verification share."""
+
+import base64
+import hashlib
+import http.client
+import http.server
+import json
+import ssl
+import string
+import subprocess
+
+HOST = "issued.example"
+# These count down, so only their presence is compared.
+COUNTDOWNS = {"expires_seconds", "next_seconds"}
+
+
+class JSONHandler(http.server.BaseHTTPRequestHandler):
+    def respond(self, document):
+        body = json.dumps(document).encode()
+        # No Date header: a node would correct its clock by it.
+        self.send_response_only(200)
+        self.send_header("Replay-Nonce", "bm9uY2U")
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def body(self):
+        return self.rfile.read(int(self.headers["Content-Length"])).decode()
+
+
+def encode(data):
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def decode(text):
+    return base64.urlsafe_b64decode(text + "==")
+
+
+def openssl(*arguments, data=b""):
+    return subprocess.run(["openssl", *arguments], input=data, capture_output=True, check=True).stdout
+
+
+def configure(template, work, values):
+    """Writes the node's configuration and returns its path."""
+    path = work / "apus.yaml"
+    path.write_text(string.Template(template.read_text()).substitute(values, work=work))
+    return str(path)
+
+
+def connect(node, listener):
+    connection = http.client.HTTPConnection(*node.address(listener), timeout=30)
+    connection.connect()
+    if listener == "secure":
+        connection.sock = ssl._create_unverified_context().wrap_socket(connection.sock, server_hostname=HOST)
+    return connection
+
+
+def get(node, listener, target, headers=None):
+    """Returns the status, the body and the headers of a response."""
+    connection = connect(node, listener)
+    connection.request("GET", target, headers={"Host": HOST, "Connection": "close", **(headers or {})})
+    response = connection.getresponse()
+    return response.status, response.read().decode(), response.headers
+
+
+def acme_record(state, kind, name=""):
+    """Returns the contents of a record in the certificate file, or an empty dictionary."""
+    for record in map(json.loads, (state / "certificates-lb.txt").read_text().splitlines()[1:-1]):
+        if record["subject"].startswith(kind) and record["subject"].endswith(name):
+            return json.loads(record["text"])
+    return {}
+
+
+def observe(program, node, cookies):
+    """Returns what clients and operators can see of the stored state, by the name of the check that compares it."""
+
+    def rows(name, ignored=()):
+        return [
+            {key: value is not None if key in COUNTDOWNS else value for key, value in row.items() if key not in ignored}
+            for row in node.tell(f"/v1/{name}")[name]
+        ]
+
+    def show(*arguments):
+        return program.run("rollout", "show", *arguments, "--admin", f"unix:{node.admin}")[1]
+
+    with connect(node, "secure").sock as tls:
+        fingerprint = hashlib.sha256(tls.getpeercert(binary_form=True)).hexdigest()
+    has_rollout = any(listener["name"] == "shared" for listener in node.tell("/v1/status")["listeners"])
+    seen = {
+        "list of certificates": rows("certificates", ignored=["ordered_by", "next_seconds"]),
+        "served certificate": fingerprint,
+        "list of additions": rows("additions"),
+        "backends of the pool": sorted([row["address"], row["weight"]] for row in node.tell("/v1/pools")["pools"][0]["backends"]),
+        "list of bans": sorted(rows("bans"), key=lambda ban: ban["client"]),
+        "status for a banned key": get(node, "plain", "/", {"X-Forwarded-For": "192.0.2.1", "X-Api-Key": "banned"})[0],
+        "list of rollouts": rows("rollouts"),
+        "files of rollouts": [[show(number), show(number, "--file", "listeners.yaml")] for number in "12"],
+        "served rollout": has_rollout and get(node, "shared", "/")[1],
+    }
+    for client in ["192.0.2.1", "192.0.2.7", "192.0.2.9", "198.51.100.5", "2001:db8::1"]:
+        seen[f"status for {client}"] = get(node, "plain", "/", {"X-Forwarded-For": client})[0]
+    for user, cookie in cookies.items():
+        status, body, _ = get(node, "secure", "/", {"Cookie": cookie})
+        seen[f"OIDC session '{user}'"] = body if status == 200 else status
+    return seen
