@@ -16,6 +16,7 @@ extension PoolSupervisor {
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
         // A node that is left alone has to use its own counts from now on, and nothing refreshes the shares any more.
+        self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
         if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.offerRoom() }
         // Where all members drain, some have to check all the same: the work that they have goes on.
         let able = members.filter { !$0.facts.isDraining }
@@ -105,7 +106,6 @@ extension PoolSupervisor {
         self.lookForFirstWork()
         guard !self.isDormant else { return WaterFilling.Report(counts: []) }
         self.publishLimit()
-        self.coordinator?.beginTurn(WallClock.milliseconds / 100)
         if let published = self.coordinator?.publish(now: time) {
             if published.hasMoreRoom { self.loops.offerRoom() }
             return published.report

@@ -9,6 +9,9 @@ import Base
 /// The orders change with each turn, a number that all nodes have alike at a time. Otherwise one of two equal backends would get most of
 /// a small cluster's few requests for ever.
 struct MemberRanks: Sendable {
+    /// The length of a turn, which must be much longer than a gossip interval: after each change a node prefers backends that
+    /// have requests of other nodes which have not been reported yet.
+    static let turnMilliseconds: UInt64 = 2_000
     private static let seed: UInt64 = 3
 
     private let own: UInt64

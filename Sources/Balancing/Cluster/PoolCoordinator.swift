@@ -134,11 +134,11 @@ package struct PoolCoordinator: Sendable {
         return writeLimits() || hasMoreRoom
     }
 
-    /// Has the members begin with other backends than before, so that each gets its part of little load.
+    /// Changes the backends that each member prefers if that is due, so that all backends get their share of a light load.
     ///
-    /// - Parameter number: The number of the turn, the same at all nodes at a time; for example of the tenths of a second since 1970.
-    package mutating func beginTurn(_ number: UInt64) {
-        if !isIdle, policy.beginTurn(number) { writeTies() }
+    /// Call it with each refresh: until all members have switched, several of them prefer the same backends.
+    package mutating func rotateRanks(wallClockMilliseconds: UInt64) {
+        if policy.beginTurn(wallClockMilliseconds / MemberRanks.turnMilliseconds) { writeTies() }
     }
 
     // MARK: Results

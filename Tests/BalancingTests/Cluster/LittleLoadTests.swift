@@ -24,16 +24,7 @@ import Testing
         var busy = [Int?](repeating: nil, count: count * clients)
         var counts = [Int](repeating: 0, count: weights.count)
         for now in 0..<20_000 {
-            for (number, node) in nodes.enumerated() where (now + 37 * number) % 100 == 0 {
-                let report = node.publish(at: now)
-                for other in nodes where other !== node { other.receive(report, from: node.name, at: now) }
-            }
-            if now % 10 == 0 {
-                for node in nodes {
-                    node.refresh(at: now)
-                    node.beginTurn(at: now)
-                }
-            }
+            nodes.gossip(at: now)
             for client in next.indices where next[client] <= now {
                 let node = nodes[client % count]
                 if let backend = busy[client] {

@@ -87,8 +87,7 @@ final class SimulatedNode {
         coordinator.receive(report, from: member, now: .milliseconds(milliseconds))
     }
 
-    /// The members' ranks change ten times a second.
-    func beginTurn(at milliseconds: Int) { coordinator.beginTurn(UInt64(milliseconds / 100)) }
+    func rotateRanks(at milliseconds: Int) { coordinator.rotateRanks(wallClockMilliseconds: UInt64(milliseconds)) }
 
     func refresh(at milliseconds: Int) {
         coordinator.refresh(now: .milliseconds(milliseconds))
@@ -104,6 +103,20 @@ final class SimulatedNode {
 }
 
 extension [SimulatedNode] {
+    /// Runs one millisecond: each node reports every 100 ms, at its own phase, and refreshes every 10 ms.
+    func gossip(at now: Int) {
+        for (number, node) in enumerated() {
+            if (now + 37 * number) % 100 == 0 {
+                let report = node.publish(at: now)
+                for other in self where other !== node { other.receive(report, from: node.name, at: now) }
+            }
+            if now % 10 == 0 {
+                node.refresh(at: now)
+                node.rotateRanks(at: now)
+            }
+        }
+    }
+
     /// Every node sends a report to every other one, and all refresh their targets.
     func exchangeReports(at milliseconds: Int) {
         let reports = map { $0.publish(at: milliseconds) }
