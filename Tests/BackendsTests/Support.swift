@@ -1,4 +1,5 @@
 import Logging
+import NIOCore
 import NIOEmbedded
 import TestSupport
 
@@ -22,7 +23,6 @@ extension Sample {
         _ keys: String,
         origin: String? = nil,
         previous: PoolSupervisor? = nil,
-        eventLoop: EmbeddedEventLoop = EmbeddedEventLoop(),
         publish: @escaping (PoolSnapshot) -> Void = { _ in }
     ) throws -> PoolSupervisor {
         let yaml = "{listeners: {web: {address: \"127.0.0.1:0\", pool: main}}, pools: {main: {\(keys)}}}"
@@ -31,7 +31,7 @@ extension Sample {
         return PoolSupervisor(
             shared: PoolShared(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
             surroundings: PoolSurroundings(nodeName: "own", zone: nil, isClustered: true),
-            eventLoop: eventLoop,
+            eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
@@ -43,4 +43,6 @@ extension Sample {
 extension PoolSupervisor {
     /// Ends a turn of the event loop, in which time does not pass.
     func endTurn() { (self.eventLoop as? EmbeddedEventLoop)?.run() }
+
+    func advanceTime(by time: TimeAmount) { (self.eventLoop as? EmbeddedEventLoop)?.advanceTime(by: time) }
 }

@@ -6,7 +6,8 @@ import TestSupport
 @testable import Proxy
 
 extension Sample {
-    static func worker(_ eventLoop: any EventLoop = EmbeddedEventLoop()) -> Worker {
+    /// The default loop is thread-safe, because a test may release its worker on another thread after an `await`.
+    static func worker(_ eventLoop: any EventLoop = NIOAsyncTestingEventLoop()) -> Worker {
         Worker(
             index: 0,
             eventLoop: eventLoop,

@@ -1,6 +1,5 @@
 import Health
 import NIOCore
-import NIOEmbedded
 import TestSupport
 import Testing
 
@@ -14,13 +13,11 @@ struct SnapshotTests {
     }
 
     private let published = Published()
-    private let eventLoop = EmbeddedEventLoop()
 
     private func supervisor(backends count: Int) throws -> PoolSupervisor {
         let list = (1...count).map { "\"127.0.0.1:\($0)\"" }.joined(separator: ", ")
         let supervisor = try Sample.supervisor(
             "backends: [\(list)], health_check: {path: /health, interval: 1h}",
-            eventLoop: self.eventLoop,
             publish: { [published] in published.snapshots.append($0) }
         )
         supervisor.start()
@@ -40,9 +37,9 @@ struct SnapshotTests {
         defer { supervisor.stop() }
         for backend in 0..<9 { self.found(backend != 4, backend, supervisor) }
         #expect(self.published.snapshots.isEmpty)
-        self.eventLoop.run()
+        supervisor.endTurn()
         #expect(self.published.snapshots.map(\.isUsable) == [(0..<9).map { $0 != 4 }])
-        self.eventLoop.advanceTime(by: .seconds(1))
+        supervisor.advanceTime(by: .seconds(1))
         #expect(self.published.snapshots.count == 1)
     }
 
@@ -52,19 +49,19 @@ struct SnapshotTests {
         defer { supervisor.stop() }
         // Requests wait for the first.
         self.found(true, 0, supervisor)
-        self.eventLoop.run()
+        supervisor.endTurn()
         #expect(self.published.snapshots.last?.isUsable.count(where: \.self) == 1)
         for backend in 1..<500 {
             self.found(true, backend, supervisor)
-            self.eventLoop.run()
+            supervisor.endTurn()
         }
         #expect(self.published.snapshots.count == 1)
         self.found(false, 0, supervisor)
-        self.eventLoop.run()
+        supervisor.endTurn()
         #expect(self.published.snapshots.count == 2 && self.published.snapshots[1].isUsable.first == false)
         #expect(self.published.snapshots[1].isUsable.count(where: \.self) == 499)
         self.found(true, 500, supervisor)
-        self.eventLoop.advanceTime(by: .seconds(10))
+        supervisor.advanceTime(by: .seconds(10))
         #expect(self.published.snapshots.count == 3 && self.published.snapshots[2].isUsable[500])
     }
 }
