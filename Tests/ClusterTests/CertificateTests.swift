@@ -1,3 +1,4 @@
+import Gossip
 import NIOConcurrencyHelpers
 import NIOCore
 import Testing
@@ -16,6 +17,8 @@ struct CertificateTests {
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
             try await two.untilOthers("one")
+            // A node sends the request only after it has learned that the other member supports it.
+            try await two.told.until { $0.view?.members.allSatisfy { $0.protocolNumber != nil } == true }
             one.certificates.withLockedValue { $0 = Array(" answered".utf8) }
             one.service.announceCertificates(77)
             try await two.told.until { $0.digests["one"] == 77 }

@@ -90,7 +90,9 @@ struct DecisionFileTests {
         try folder.write("other.txt", self.whole("apus overrides 1", "drain 1 5.0 - one api other"))
         let names = folder.names
         let found = self.file(folder, "new").read(isHeir: true)
-        #expect(found.own == .missing(others: ["overrides-a.txt", "overrides-b.txt"]))
+        // The newer file comes first if a second has begun between the two writes.
+        let others = ["overrides-a.txt", "overrides-b.txt"]
+        #expect([.missing(others: others), .missing(others: others.reversed())].contains(found.own))
         #expect(Set(found.text.decisions) == [self.decision("a"), self.decision("b")])
         #expect(folder.names == names)
         // Who has a file of its own needs no others.
