@@ -56,6 +56,7 @@ def create(plane):
     add("password", auth_type="basic", auth_secret="users", auth_realm="Staff")
     signs_in = {"auth_signin": "https://$host/oauth2/start?rd=$escaped_request_uri", "auth_response_headers": "X-User"}
     add("signed", auth_url="http://login.shop.svc.cluster.local/check", **signs_in)
+    add("unsigned", [("/open", "next")], host="signed")
     add("sticky", affinity="cookie")
     add("release")
     add("canary", [("/", "next")], host="release", canary="true", canary_weight="30", canary_by_header="X-Canary")
@@ -131,6 +132,8 @@ def check_access(get, pods, expect):
     expect("auth-url leads strangers to auth-signin", answer.status == 302 and answer.fields["location"].endswith(place), answer)
     answer = get("signed", fields={"cookie": "known=1", "x-user": "root"})
     expect("  and tells backends who has signed in", answer.echo["fields"].get("x-user") == "alice", answer)
+    users = [get(host, "/open", fields={"x-user": "root"}).echo["fields"].get("x-user") for host in ("signed", "release")]
+    expect("  its identity header is stripped on all paths of its host, and on no other host", users == [None, "root"], users)
     statuses = [get("limited").status for _ in range(6)]
     expect("limit-rpm lets its burst through", statuses == [200] * 4 + [429] * 2, statuses)
     # Four of its own would have passed first.
