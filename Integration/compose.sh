@@ -8,7 +8,7 @@
 #   Integration/compose.sh --down           ends a scene that was kept
 #
 # What is missing is built: the package, the images, the tests. One line a scenario, the last line counts them; plots,
-# JUnit XML, and logs of failures are left in the folder of APUS_COMPOSE_OUTPUT.
+# JUnit XML, and logs of failures are left in the folder of APUS_COMPOSE_OUTPUT. Exits with 77 if no Docker engine can start.
 #
 #   APUS_DEB               the package to install; default: built from this repository when its sources are newer
 #   APUS_COMPOSE_OUTPUT    where results go; default .build-compose/results
@@ -93,6 +93,16 @@ compose() {
 require_compose() {
     if docker compose version >/dev/null 2>&1; then return; fi
     require_packages docker-compose
+}
+
+# The scenarios call docker without sudo. Restarts this script with the group docker, which the user's account does not gain.
+require_docker_group() {
+    local variables
+    if [[ $(id -u) -eq 0 || " $(id -Gn) " == *" docker "* ]]; then return; fi
+    require_packages docker.io
+    mapfile -d '' variables < <(env --null | grep --null-data --extended-regexp '^(APUS\w*|HOME|PATH|SWIFT_HOME|TMPDIR)=')
+    exec sudo setpriv --reuid "$(id -u)" --regid "$(id -g)" --groups "$(id -G | tr ' ' ,),$(getent group docker | cut -d : -f 3)" \
+        env "${variables[@]}" "$0" "$@"
 }
 
 start_scene() {
@@ -214,6 +224,7 @@ for argument in "$@"; do
 done
 if ((${#NAMES[@]} == 0)); then mapfile -t NAMES < <(scenario_names); fi
 
+require_docker_group "$@"
 mkdir -p "$SCRATCH"
 start_engine "$SCRATCH/engine.log"
 require_compose
