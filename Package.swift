@@ -358,40 +358,14 @@ if isOn("APUS_STRICT") {
     for target in swiftTargets { target.swiftSettings?.append(.unsafeFlags(["-warnings-as-errors"])) }
 }
 
-// For the test suite (Integration/test.sh): what simulates and searches at length is optimised, with its assertions, and a
-// release build keeps what tests need. So the packages that Apus depends on are compiled once for tests and program.
+// For the debug build that the tests and the demo share: modules that run long simulations are optimized, with their assertions.
 if isOn("APUS_TESTED") {
     let simulating = [
         "Balancing", "Certificates", "CertificatesTests", "Gossip", "Multiplexing", "HTTPWire", "Health", "Simulation",
         "TestSupport",
     ]
-    for target in swiftTargets {
-        if simulating.contains(target.name) {
-            target.swiftSettings?.append(
-                .unsafeFlags(["-O", "-assert-config", "Debug"], .when(configuration: .debug))
-            )
-        } else {
-            target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))
-        }
-        target.swiftSettings?.append(
-            .unsafeFlags(
-                [
-                    "-enable-testing", "-assert-config", "Debug", "-DDEBUG",
-                    "-Xfrontend", "-enforce-exclusivity=checked",
-                ],
-                .when(configuration: .release)
-            )
-        )
-    }
-    // Compiled as a whole, a test module has its macros expanded once; otherwise each part of it expands them, and so does the job
-    // that writes the module's interface.
-    for target in swiftTargets where target.type == .test {
-        target.swiftSettings?.append(
-            .unsafeFlags(
-                ["-whole-module-optimization", "-num-threads", "1", "-no-emit-module-separately-wmo"],
-                .when(configuration: .debug)
-            )
-        )
+    for target in swiftTargets where simulating.contains(target.name) {
+        target.swiftSettings?.append(.unsafeFlags(["-O", "-assert-config", "Debug"]))
     }
     // SwiftPM looks through an index of the test modules for XCTest's tests. Only they get one: that of all else takes a tenth of the
     // build, and is for editors.
@@ -402,8 +376,7 @@ if isOn("APUS_TESTED") {
     }
 }
 
-// The Swift runtime is linked in, which saves the calls through the dynamic linker's tables. Only the linker hears of it: so
-// the packages that Apus depends on are compiled alike for the program and for tests of a release build.
+// The Swift runtime is linked in, which saves the calls through the dynamic linker's tables.
 // Tests cannot be linked so, therefore only who builds the program alone asks for it.
 if isOn("APUS_STATIC") {
     // What reads other programs' configurations and the command line runs once, for a moment. To optimise it takes a tenth of the
@@ -412,6 +385,11 @@ if isOn("APUS_STATIC") {
         target.swiftSettings?.append(
             .unsafeFlags(["-Onone", "-assert-config", "Release"], .when(configuration: .release))
         )
+    }
+    // These modules handle no requests. Optimizing them for size compiles about a quarter faster.
+    let controlPlane = ["Control", "Demo", "Discovery", "Kubernetes", "Node", "Page", "Rollouts"]
+    for target in swiftTargets where controlPlane.contains(target.name) {
+        target.swiftSettings?.append(.unsafeFlags(["-Osize"], .when(configuration: .release)))
     }
     for target in package.targets where target.name == "apus" {
         target.linkerSettings = [

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The checks that take too long for each change, one after the other: all parsers on new inputs, clusters that are simulated from
 # 10,000 seeds, speed, an upgrade from the release and back, the package on hosts with systemd, the container image, a whole site
-# of hosts, and two builds that must be the same. They need an hour and three quarters on two cores.
+# of hosts, and two builds that must be the same.
 #
 #   APUS_RELEASED      the revision that is upgraded from; default: the last release
 #   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh

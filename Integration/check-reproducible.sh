@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the Debian package from two clean clones, each as a packager does who has its git URL, and checks that both are the same
-# bytes: the folder, the time, the time zone, the language and the umask make no difference. Takes 20 minutes on two cores.
+# bytes: the folder, the time, the time zone, the language and the umask make no difference.
 #
 #   Integration/check-reproducible.sh [URL]
 #

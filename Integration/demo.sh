@@ -2,10 +2,18 @@
 # Shows Apus at work on this machine: installs what is missing, builds, and runs `apus demo` with the given options.
 #
 #   Integration/demo.sh [--seconds S]    S: ends after so many seconds, with a summary
+#
+#   APUS    the program to run; default: a debug build, which the tests reuse
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-build_apus
+if [[ -z ${APUS:-} ]]; then
+    prepare_debug_build
+    log "building apus; SwiftPM counts the steps below"
+    swift build "${DEBUG_FLAGS[@]}" --product apus >&2 || die "the build failed"
+    APUS=$DEBUG_PRODUCTS/apus
+    log "this is a debug build: it compiles faster than the package and needs more CPU time per request"
+fi
 log "starting three nodes, four backends and traffic"
 exec "$APUS" demo "$@"

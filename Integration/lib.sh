@@ -3,6 +3,9 @@
 
 APUS_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 APUS_STARTED=$SECONDS
+# The exit status of a check that cannot run on this machine.
+# shellcheck disable=SC2034 # used by the scripts that source this file
+APUS_SKIPPED=77
 
 # Debian packages that a build needs besides the Swift toolchain, and programs that the tests use as clients and servers.
 APUS_BUILD_PACKAGES=(
@@ -39,6 +42,14 @@ as_root() {
     fi
 }
 
+# Runs an installation while no other script runs one, since checks run in parallel: exclusively COMMAND...
+exclusively() {
+    {
+        flock 9
+        "$@" 9<&-
+    } 9<"$APUS_ROOT/Integration/lib.sh"
+}
+
 is_installed() {
     [[ $(dpkg-query --show --showformat='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]
 }
@@ -53,7 +64,7 @@ require_packages() {
     done
     if ((${#missing[@]} == 0)); then return; fi
 
-    install_packages "${missing[@]}"
+    exclusively install_packages "${missing[@]}"
     for package in "${missing[@]}"; do
         is_installed "$package" || die "$package is still missing after apt-get install"
         case $package in apache2 | nginx | haproxy | postgresql | prometheus | redis-server) keep_from_boot "$package" ;; esac
@@ -92,10 +103,14 @@ keep_from_boot() {
 # Makes a folder with Python and packages of PyPI, which stays for later runs; its program is FOLDER/bin/python.
 # require_python FOLDER PACKAGE...
 require_python() {
+    require_packages python3-venv
+    exclusively install_python "$@"
+}
+
+install_python() {
     local folder=$1
     shift
     if [[ ! -x $folder/bin/python ]]; then
-        require_packages python3-venv
         log "installing $*"
         python3 -m venv "$folder" >&2 || die "no Python environment"
     fi
@@ -105,6 +120,10 @@ require_python() {
 # Installs a program that conda-forge has and Debian has not, for this and later runs, as FOLDER/bin/NAME.
 # require_program FOLDER NAME PACKAGE=VERSION...
 require_program() {
+    exclusively install_program "$@"
+}
+
+install_program() {
     [[ -x $1/bin/$2 ]] && return
     command -v micromamba >/dev/null || die "micromamba is missing, which installs $2 from conda-forge"
     log "installing ${*:3}"
@@ -152,7 +171,7 @@ require_quic_libraries() {
         fi
         packages=("${packages[@]/%//bookworm-backports}")
     fi
-    install_packages "${packages[@]}"
+    exclusively install_packages "${packages[@]}"
     has_quic_libraries || die "ngtcp2 1.11 and nghttp3 1.8 or later are required, and this system's packages are older"
 }
 
@@ -187,7 +206,7 @@ debian_version() {
     printf '%s\n' "${1//-/\~}"
 }
 
-# How a release is built, to be measured, tested and packaged alike. Exclusivity is checked at run time in tests and not in
+# How a release is built, for benchmarks, checks and the package. Exclusivity is checked at run time in tests and not in
 # releases: the checks cost 3 % of a request's time. The program finds its libraries where the system keeps them, and all that it
 # calls is resolved before it takes traffic. Debugging information ends at functions and lines, which is what a backtrace shows:
 # the rest takes a tenth of the build.
@@ -223,7 +242,7 @@ build_apus() {
         return
     fi
     require_build_tools
-    log "building apus for release: 7 minutes on two cores from nothing, less later"
+    log "building apus for release; SwiftPM counts the steps below"
     (
         use_quick_clang
         unset APUS_TESTED
@@ -238,6 +257,24 @@ build_apus() {
     ) || die "the build failed"
     APUS=$(swift build "${APUS_RELEASE_FLAGS[@]}" --package-path "$APUS_ROOT" --show-bin-path)/apus
     [[ -x $APUS ]] || die "the build left no program at $APUS"
+}
+
+# Prepares the debug build that the demo and the tests share. Sets DEBUG_FLAGS to its SwiftPM options and DEBUG_PRODUCTS to its
+# output directory. It omits debugging information and the editor index, and compiles each module as a whole; each saves a third.
+prepare_debug_build() {
+    local directory=$APUS_ROOT/.build-debug
+    # A subset of the modules depends on other packages than the whole.
+    if [[ -n ${APUS_ONLY:-} ]]; then directory=$APUS_ROOT/.build-only; fi
+    require_build_tools
+    use_quick_clang
+    DEBUG_FLAGS=(
+        --package-path "$APUS_ROOT" --scratch-path "$directory" --disable-index-store -Xswiftc -gnone -Xcc -g0
+        -Xswiftc -whole-module-optimization -Xswiftc -disable-batch-mode -Xswiftc -no-emit-module-separately-wmo
+        -Xswiftc -num-threads -Xswiftc 2
+    )
+    DEBUG_PRODUCTS=$(swift build "${DEBUG_FLAGS[@]}" --show-bin-path)
+    # Package.swift reads these.
+    export APUS_TESTED=1 APUS_TEST_INDEX=$DEBUG_PRODUCTS/index/store
 }
 
 # Runs a command again and again until it succeeds: wait_until SECONDS COMMAND...

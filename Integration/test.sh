@@ -2,40 +2,23 @@
 # Runs the test suite: installs what is missing, the real peers that tests talk to included, and passes its options on
 # to `swift test`.
 #
-#   APUS_ONLY      names modules, such as Gossip,Health: builds and tests them alone, within a minute where they are pure
+#   APUS_ONLY      names modules, such as Gossip,Health: builds and tests them alone
 #   APUS_LONG_SECONDS
 #                  runs the trials alone, the tests that try something on inputs at random, each for so long and with new inputs
 #   APUS_SEED      the one seed that trials try, such as one that a long run has found to fail
-#   APUS_RELEASE   set it to 1 to test a release build, in which Apus itself is compiled as for debugging: whoever needs both the
-#                  tests and the program compiles the packages that Apus depends on only once
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_PEER_PACKAGES[@]}"; fi
-require_build_tools
-use_quick_clang
-# Switches on the settings for tests in Package.swift.
-export APUS_TESTED=1
-OPTIONS=(--package-path "$APUS_ROOT")
-# A folder of its own, since the usual build uses other packages.
-if [[ -n ${APUS_ONLY:-} ]]; then OPTIONS+=(--scratch-path "$APUS_ROOT/.build-only"); fi
-if [[ ${APUS_RELEASE:-} == 1 ]]; then
-    OPTIONS+=("${APUS_RELEASE_FLAGS[@]}")
-else
-    # An index for editors and debugging information take a third of the build. Whoever debugs a test builds with plain
-    # `swift build --build-tests`.
-    APUS_TEST_INDEX=$(swift build "${OPTIONS[@]}" --show-bin-path)/index/store
-    export APUS_TEST_INDEX
-    OPTIONS+=(--disable-index-store -Xswiftc -gnone -Xcc -g0)
-fi
+prepare_debug_build
 if [[ -n ${APUS_LONG_SECONDS:-} ]]; then
     if (($# == 0)); then set -- --filter '[Tt]rials'; fi
     set -- "$@" --experimental-maximum-parallelization-width 1000
 fi
 if (($# > 0)) || [[ -n ${APUS_ONLY:-} ]]; then
     log "swift test $*"
-    exec swift test "${OPTIONS[@]}" "$@"
+    exec swift test "${DEBUG_FLAGS[@]}" "$@"
 fi
 
 FAILED=()
@@ -48,14 +31,13 @@ run_tests() {
     timeout 1200 "$TESTS" --testing-library swift-testing "${@:2}" 2>&1 | tee --append "$SEEN" || FAILED+=("$1")
 }
 
-# Tests with sockets wait most of the time, and have timeouts. The others need the processors for a minute, so they run meanwhile
+# Tests with sockets wait most of the time, and have timeouts. The others are CPU-bound, so they run meanwhile
 # with the lowest priority, and their output follows at the end. Members of a cluster that hear nothing for half a second count one
 # another as failed, and a backend that is silent for a second fails its check: so only some tests with sockets run at a time.
 SOCKETS='^(Node|Protocol|Proxy|Backends|EventLoops|Control|Discovery|Logs|Systemd|apus)Tests\.'
-log "building the tests: up to 7 minutes on two cores from nothing, less later"
-swift build "${OPTIONS[@]}" --build-tests
-TESTS=$(swift build "${OPTIONS[@]}" --show-bin-path)/apusPackageTests.xctest
-log "running the tests: 2 minutes"
+log "building the tests; SwiftPM counts the steps below"
+swift build "${DEBUG_FLAGS[@]}" --build-tests
+TESTS=$DEBUG_PRODUCTS/apusPackageTests.xctest
 cd "$APUS_ROOT"
 OUTPUT=$(mktemp) SEEN=$(mktemp)
 nice -n 19 timeout 1200 "$TESTS" --testing-library swift-testing --skip "$SOCKETS|^ClusterTests\." >"$OUTPUT" 2>&1 &
