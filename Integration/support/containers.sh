@@ -31,6 +31,12 @@ engine_answers() {
     docker info >/dev/null 2>&1
 }
 
+# skip_without_engine REASON
+skip_without_engine() {
+    printf 'SKIPPED, NOTHING WAS TESTED: no Docker engine can start on this machine: %s\n' "$1" >&2
+    exit "$APUS_SKIPPED"
+}
+
 # Starts the Docker engine where none runs, by systemd or, where that is not PID 1, by hand. Its log goes to the file $1.
 start_engine() {
     local log_file=${1:-/dev/null}
@@ -38,12 +44,12 @@ start_engine() {
     if engine_answers; then return; fi
     log "starting the Docker engine"
     if [[ -d /run/systemd/system ]]; then
-        as_root systemctl start docker.service || die "the Docker engine does not start"
+        as_root systemctl start docker.service || skip_without_engine "docker.service has failed"
         ENGINE_SERVICE=docker.service
     else
         as_root setsid dockerd --pidfile /run/apus-dockerd.pid >"$log_file" 2>&1 </dev/null &
     fi
-    wait_until 60 engine_answers || die "the Docker engine does not answer: $(tail -n 3 "$log_file")"
+    wait_until 60 engine_answers || skip_without_engine "$(tail -n 3 "$log_file")"
     if [[ -z $ENGINE_SERVICE ]]; then ENGINE_PID=$(as_root cat /run/apus-dockerd.pid); fi
 }
 

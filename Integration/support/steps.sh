@@ -1,30 +1,44 @@
 # shellcheck shell=bash
-# Runs steps one after the other, each timed, and sums them up at the end; source it after lib.sh.
+# Runs timed steps and prints a summary at the end; source it after lib.sh.
+#
+#   step NAME COMMAND...              runs a step; later steps run even if it fails
+#   needed_step NAME COMMAND...       runs a step in this shell; a failure ends the run
+#   background_step NAME COMMAND...   starts a step once fewer than APUS_JOBS are running; prints its output when it ends
+#   wait_for_steps                    waits for all background steps
+#   end_steps                         waits likewise, then exits with 1 if a step has failed
+#
+# A step that exits with APUS_SKIPPED counts as skipped.
 
+APUS_JOBS=${APUS_JOBS:-5}
 SUMMARY=()
 FAILED=()
-# A folder with the output of each step, by its name.
+SKIPPED=()
+# The names of the running background steps, by process ID.
+declare -A RUNNING=()
+# A directory with the output of each step.
 OUTPUTS=$(mktemp -d "${TMPDIR:-/tmp}/apus-steps.XXXXXX")
 trap 'report $?' EXIT
+trap 'exit 130' INT TERM
 
-# The file with the output of a step, whose name may have a slash: output_of NAME
+# Prints the path of a step's output: output_of NAME
 output_of() {
     printf '%s\n' "$OUTPUTS/${1//\//-}"
 }
 
-# Prints the summary, and before it the failures of each failed step once more: of a long output only the end may be kept.
+# Stops the remaining steps and prints the summary. Failures are repeated, since a CI log may keep only its end: report STATUS
 report() {
-    local name
-    if (($1 != 0)); then
-        for name in "${FAILED[@]}"; do
-            printf '\nfailures of: %s\n' "$name"
-            failures "$(output_of "$name")" | cut --bytes=-500
-        done
-        echo
-    fi
+    local name process
+    for process in "${!RUNNING[@]}"; do kill -TERM -- "-$process" 2>/dev/null || true; done
+    for name in "${FAILED[@]}"; do
+        printf '\nfailures of: %s\n' "$name"
+        failures "$(output_of "$name")" | cut --bytes=-500
+    done
     rm -rf "$OUTPUTS"
-    if ((${#SUMMARY[@]} > 0)); then printf '%s\n' "${SUMMARY[@]}"; fi
+    printf '%s\n' '' "${SUMMARY[@]}"
+    for name in "${SKIPPED[@]}"; do printf 'WARNING: SKIPPED, NOT TESTED: %s\n' "$name"; done
     if (($1 != 0)); then printf 'FAILED: %s\n' "${FAILED[@]:-no step (status $1)}"; fi
+    printf 'steps: %d passed, %d failed, %d skipped\n' \
+        "$(printf '%s\n' "${SUMMARY[@]}" | grep --count '^ok')" "${#FAILED[@]}" "${#SKIPPED[@]}"
 }
 
 # Prints the lines of a step's output that report failed checks, or else errors, or else its last lines.
@@ -33,42 +47,79 @@ failures() {
         grep --text --max-count=25 'error:' "$1" || tail -n 10 "$1"
 }
 
-# Runs one step. The others come all the same when it fails, so that one run tells of all that is wrong: step NAME COMMAND...
-step() {
-    local begin=$SECONDS status
-    log "step: $1"
-    # A function that is called in a condition would go on after an error in it. What a step leaves running must not hold up the
-    # end, so nobody waits for the end of the output.
+# Runs a command until its first error, and stores its exit status and duration: run_step NAME COMMAND...
+run_step() {
+    local begin=$SECONDS
+    # Bash ignores `set -e` in a command that is part of a condition, so `||` cannot capture the status.
     set +e
     (
         set -e
         "${@:2}"
-    ) > >(tee "$(output_of "$1")") 2>&1
-    status=$?
+    )
+    echo "$? $((SECONDS - begin))" >"$(output_of "$1").result"
     set -e
-    end_step "$status" "$((SECONDS - begin))" "$1"
 }
 
-# The same for a step that those behind it cannot do without: it runs in this shell, and a failure ends the run.
+# Adds a finished step to the summary. A step without a result was killed: record_step NAME
+record_step() {
+    local status=1 seconds=0 word
+    read -r status seconds <"$(output_of "$1").result" || true
+    case $status in
+        0) word=ok ;;
+        "$APUS_SKIPPED") word=SKIPPED SKIPPED+=("$1") ;;
+        *) word=FAILED FAILED+=("$1") ;;
+    esac
+    SUMMARY+=("$(printf '%-7s %5d s  %s' "$word" "$seconds" "$1")")
+    log "${SUMMARY[-1]}"
+}
+
+step() {
+    log "step: $1"
+    # Unlike a pipeline, this does not wait for processes that the step leaves running.
+    run_step "$@" > >(tee "$(output_of "$1")") 2>&1
+    record_step "$1"
+}
+
 needed_step() {
     local begin=$SECONDS
     log "step: $1"
     FAILED+=("$1")
     "${@:2}" > >(tee "$(output_of "$1")") 2>&1
     unset 'FAILED[-1]'
-    end_step 0 "$((SECONDS - begin))" "$1"
+    echo "0 $((SECONDS - begin))" >"$(output_of "$1").result"
+    record_step "$1"
 }
 
-# end_step STATUS SECONDS NAME
-end_step() {
-    local word=ok
-    if (($1 != 0)); then word=FAILED FAILED+=("$3"); fi
-    SUMMARY+=("$(printf '%-6s %5d s  %s' "$word" "$2" "$3")")
-    log "${SUMMARY[-1]}"
+background_step() {
+    wait_until_running $((APUS_JOBS - 1))
+    log "started: $1"
+    # Job control gives the step its own process group, and keeps Bash from making it ignore SIGINT.
+    set -m
+    run_step "$@" >"$(output_of "$1")" 2>&1 </dev/null &
+    set +m
+    RUNNING[$!]=$1
 }
 
-# Ends the script: with 1 when a step has failed.
+# Collects finished background steps until at most COUNT are left: wait_until_running COUNT
+wait_until_running() {
+    local process
+    while ((${#RUNNING[@]} > $1)); do
+        sleep 0.5
+        for process in "${!RUNNING[@]}"; do
+            if [[ -d /proc/$process ]]; then continue; fi
+            log "output of: ${RUNNING[$process]}"
+            cat "$(output_of "${RUNNING[$process]}")"
+            record_step "${RUNNING[$process]}"
+            unset "RUNNING[$process]"
+        done
+    done
+}
+
+wait_for_steps() {
+    wait_until_running 0
+}
+
 end_steps() {
+    wait_for_steps
     if ((${#FAILED[@]} > 0)); then exit 1; fi
-    log "all steps passed"
 }
