@@ -34,8 +34,13 @@ final class ByteStream: @unchecked Sendable {
         }
     }
 
+    /// Once the stream is closed, its descriptor may belong to a connection of another test.
+    private func requireOpen() throws {
+        if isClosed.now { throw WireError.closed }
+    }
+
     /// Ends the sending direction only.
-    func finish() { shutdown(descriptor, CInt(SHUT_WR)) }
+    func finish() { isClosed.update { if !$0 { shutdown(descriptor, CInt(SHUT_WR)) } } }
 
     /// Wakes a thread that is blocked on this socket.
     func interrupt() {
@@ -52,6 +57,7 @@ final class ByteStream: @unchecked Sendable {
     func send(_ bytes: [UInt8]) throws {
         var sent = 0
         while sent < bytes.count {
+            try requireOpen()
             let count = bytes[sent...].withUnsafeBytes {
                 Glibc.send(descriptor, $0.baseAddress, $0.count, CInt(MSG_NOSIGNAL))
             }
@@ -71,6 +77,7 @@ final class ByteStream: @unchecked Sendable {
         }
         var chunk = [UInt8](repeating: 0, count: 65_536)
         while true {
+            try requireOpen()
             let count = recv(descriptor, &chunk, chunk.count, 0)
             if count < 0, errno == EINTR { continue }
             if count < 0, errno == EAGAIN { throw WireError.hang("receiving after \(tail)") }

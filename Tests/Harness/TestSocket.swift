@@ -10,6 +10,8 @@ enum WireError: Error, Equatable {
     case truncated
     /// The other side reset the connection.
     case reset
+    /// This side has already closed the connection.
+    case closed
     /// The received bytes are no HTTP message.
     case malformed(String)
     /// A system call failed.
