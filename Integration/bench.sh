@@ -143,7 +143,7 @@ version_of() {
         haproxy) "$HAPROXY" -v | awk '{ print $3; exit }' ;;
         nginx) nginx -v 2>&1 | sed 's/.*nginx.//' ;;
         envoy) echo "$ENVOY_VERSION" ;;
-        earlier) "$APUS_OLD" --version ;;
+        earlier) "${APUS_OLD:?}" --version ;;
         nghttpx) nghttpx --version | sed 's/.*nghttp2.//' ;;
     esac
 }
