@@ -44,6 +44,8 @@ step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upg
 needed_step "the package" build_package
 APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)
 export APUS_DEB
+step "apt repository on Debian 12 and 13" "$APUS_ROOT/Packaging/check-repository.sh" "$APUS_DEB"
+step "HTTP/3 under systemd on Debian 12 and 13" "$APUS_ROOT/Packaging/check-http3.sh" "$APUS_DEB"
 step "the package over that of $APUS_RELEASED" "$APUS_ROOT/Packaging/check-upgrade.sh" "$APUS_RELEASED" "$APUS_DEB"
 step "the package on Debian 12 with systemd" "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
 step "the package on Debian 13 with systemd" env APUS_DEBIAN=trixie "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
