@@ -27,8 +27,10 @@ make_debian() {
         flock 9
         if [[ -e $folder ]]; then exit; fi
         rm -rf --one-file-system "$folder.new"
+        # mmdebstrap passes a descriptor to dash, which accepts only numbers below 10. The caller may hold sockets there.
+        exec 3>&- 4>&- 5>&- 6>&- 7>&- 8>&-
         unshare --mount --propagation private mmdebstrap --quiet --variant=apt --include="${DEBIAN_PACKAGES[*]}" \
-            --dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' "$1" "$folder.new" "$DEBIAN_MIRROR"
+            --dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' "$1" "$folder.new" "$DEBIAN_MIRROR" 9>&-
         # There is no way to the mirror from a host, and nothing is to start by itself.
         rm -f "$folder.new"/etc/apt/sources.list "$folder.new"/etc/apt/sources.list.d/*
         systemctl --root="$folder.new" --quiet disable nginx.service
