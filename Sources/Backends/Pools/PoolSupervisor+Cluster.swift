@@ -16,7 +16,6 @@ extension PoolSupervisor {
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
         // A node that is left alone has to use its own counts from now on, and nothing refreshes the shares any more.
-        self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
         if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.offerRoom() }
         // Where all members drain, some have to check all the same: the work that they have goes on.
         let able = members.filter { !$0.facts.isDraining }
@@ -120,6 +119,7 @@ extension PoolSupervisor {
     /// Brings the shares of new work up to date; returns whether there is any.
     func refresh(at time: Duration) -> Bool {
         self.lookForFirstWork()
+        self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
         if self.coordinator?.refresh(now: time) == true { self.loops.offerRoom() }
         return self.coordinator?.isIdle == false
     }

@@ -9,9 +9,6 @@ import Base
 /// The orders change with each turn, a number that all nodes have alike at a time. Otherwise one of two equal backends would get most of
 /// a small cluster's few requests for ever.
 struct MemberRanks: Sendable {
-    /// The length of a turn, which must be much longer than a gossip interval: after each change a node prefers backends that
-    /// have requests of other nodes which have not been reported yet.
-    static let turnMilliseconds: UInt64 = 2_000
     private static let seed: UInt64 = 3
 
     private let own: UInt64
@@ -24,6 +21,12 @@ struct MemberRanks: Sendable {
         self.others = others.map { XXH64.hash($0, seed: Self.seed) }
         self.backends = backends.map { XXH64.hash($0, seed: Self.seed) }
     }
+
+    /// The length of a turn.
+    ///
+    /// After each change a node prefers backends that still serve other nodes' requests, so a turn should outlast a request. Short
+    /// requests allow short turns, which spread a light load sooner.
+    static func turnMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
 
     /// How many comparisons a new turn takes.
     var cost: Int { others.count * backends.count }

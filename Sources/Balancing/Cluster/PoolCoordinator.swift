@@ -138,7 +138,7 @@ package struct PoolCoordinator: Sendable {
     ///
     /// Call it with each refresh: until all members have switched, several of them prefer the same backends.
     package mutating func rotateRanks(wallClockMilliseconds: UInt64) {
-        if policy.beginTurn(wallClockMilliseconds / MemberRanks.turnMilliseconds) { writeTies() }
+        if policy.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTies() }
     }
 
     // MARK: Results

@@ -152,10 +152,9 @@ package struct WaterFilling: Sendable {
     /// The most comparisons that a turn may take; with more members and backends chance evens out the work by itself.
     private static let turnCostMax = 4_096
 
-    /// Gives the members another order at each backend; returns whether the ranks have changed.
-    ///
-    /// `number`: The same at all nodes at a time.
-    mutating func beginTurn(_ number: UInt64) -> Bool {
+    /// Gives the members another order at each backend if a new turn has begun; returns whether the ranks have changed.
+    mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
+        let number = wallClockMilliseconds / MemberRanks.turnMilliseconds(meanHoldSeconds: holds.mean)
         guard number != turn, nodeCount > 1, order.cost <= Self.turnCostMax else { return false }
         turn = number
         ranks = order.ranks(turn: turn)

@@ -237,4 +237,16 @@ import Testing
         #expect(self.picks(supervisor, 5) == [0, 5])
         #expect(try self.poolOfIngress("max_connections: 5").coordinator != nil)
     }
+
+    @Test("a refresh rotates the members' ranks")
+    func ranksRotate() throws {
+        let supervisor = try self.supervisor(
+            (1...32).map { "'127.0.0.1:\($0)'" }.joined(separator: ", "),
+            "keepalive: 1"
+        )
+        _ = self.side(of: supervisor, among: try self.members("own", "a", "b"))
+        let before = try #require(supervisor.coordinator?.policy.ranks)
+        _ = supervisor.refresh(at: supervisor.now())
+        #expect(supervisor.coordinator?.policy.ranks != before)
+    }
 }
