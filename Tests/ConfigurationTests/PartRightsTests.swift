@@ -42,7 +42,7 @@ import Testing
         #expect(found.contains { $0.hasPrefix("container a: error: pools.app.\(path)") && $0.hasSuffix(Self.refusal) })
     }
 
-    private static let refusal = ": only the node's own configuration may have it; remove it"
+    private static let refusal = ": allowed only in the node's own file; remove it here"
 
     @Test(arguments: [
         ("files: /srv/www", "files"), ("pool: app, basic_auth: /etc/apus/users", "basic_auth"),

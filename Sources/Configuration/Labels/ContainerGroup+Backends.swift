@@ -1,9 +1,6 @@
 extension ContainerGroup {
     /// Labels that name the network by which a container is reached.
     private static let networkLabels = ["apus.network", "traefik.docker.network", "traefik.swarm.network"]
-    /// Backend keys that labels may not set: all but those listed here, so a new key is closed to labels by default.
-    private static let reservedKeys = Set(ListedBackend.keys)
-        .subtracting(["weight", "max_connections", "zone", "backup", "name"])
 
     /// Where the containers that are ready listen.
     ///
@@ -37,7 +34,7 @@ extension ContainerGroup {
             let beginning = "apus.backend."
             for (label, value) in container.labels.sorted(by: { $0.key < $1.key }) where label.hasPrefix(beginning) {
                 let key = String(label.dropFirst(beginning.count))
-                if Self.reservedKeys.contains(key) {
+                if ListedBackend.keys.contains(key), !AllowedKeys.backendLabels.contains(key) {
                     report(container, label, "is ignored, because a backend has its container's address; remove it")
                 } else {
                     backend.set([key], .text(value), by: label)

@@ -191,14 +191,16 @@ struct LabelledPart {
 
     private mutating func readBackend(_ backend: LabelledKeys) -> LabelledKeys? {
         var backend = backend
-        let missing = check(&backend) { _ = ListedBackend.read($0) }
+        let missing = check(&backend, at: "pools.backends") { _ = ListedBackend.read($0) }
         return isKnown(missing, among: ListedBackend.keys) ? backend : nil
     }
 
     private mutating func read(_ keys: LabelledKeys, _ backends: [LabelledKeys], named name: String) -> LabelledKeys? {
         var keys = keys
         keys.set(["backends"], .list(backends.map { .mapping($0.settings) }))
-        let missing = check(&keys) { _ = Pool.read(NamedField(name: name, keyLocation: $0.location, field: $0)) }
+        let missing = check(&keys, at: "pools") {
+            _ = Pool.read(NamedField(name: name, keyLocation: $0.location, field: $0))
+        }
         return isKnown(missing, among: Pool.keys) ? keys : nil
     }
 
@@ -241,10 +243,10 @@ struct LabelledPart {
         }
         let names = PoolNames(ofPart: site.pools.map { title(of: $0.name) }, first: PartContent.firstPool)
         func read(_ field: Field) { _ = Route.read(field, pools: names, access: AccessKeys()) }
-        route.miss(check(&route.keys, by: read))
+        route.miss(check(&route.keys, at: "listeners.routes", by: read))
         if route.isClosed {
             var refusal = route.refusal.keys
-            if !check(&refusal, by: read).isEmpty { route.isLost = true }
+            if !check(&refusal, at: "listeners.routes", by: read).isEmpty { route.isLost = true }
         }
         // Without conditions its refusal would answer the requests for all other sites.
         if route.isClosed, route.keys.settings["match"] == nil { route.isLost = true }
@@ -254,12 +256,14 @@ struct LabelledPart {
     /// Takes away labels that a reader of the configuration refuses, and reports them.
     ///
     /// - Returns: The paths of the keys that are gone; an empty one for a fault that no label has by itself.
-    private mutating func check(_ keys: inout LabelledKeys, by read: (Field) -> Void) -> [[String]] {
+    private mutating func check(_ keys: inout LabelledKeys, at schemaPath: String, by read: (Field) -> Void)
+        -> [[String]]
+    {
         var missing: [[String]] = []
         for _ in 0..<Self.roundMax {
             let report = FaultReport(ofPart: group.origin)
             let tree = keys.tree
-            read(Field(value: tree.value, location: tree.location, path: "", report: report))
+            read(Field(value: tree.value, location: tree.location, path: "", report: report, schemaPath: schemaPath))
             report.check(regex: reader.checkRegex, file: reader.checkFile)
             guard let errors = report.finish()?.errors else { return missing }
             var labels: Set<String> = []

@@ -33,7 +33,8 @@ struct PartContent: Sendable {
         checkRegex: (String) -> String?,
         checkFile: (ConfiguredFile) -> [FileProblem]
     ) {
-        let report = FaultReport(ofPart: part.origin)
+        let allowedKeys = part.isOperators ? AllowedKeys.controllerConfigMap : AllowedKeys.tenant
+        let report = FaultReport(ofPart: part.origin, allowedKeys: allowedKeys)
         let tree = part.tree
         let root = Field(value: tree.value, location: tree.location, path: "", report: report)
         var read: [(listener: String, route: Route, path: String)] = []

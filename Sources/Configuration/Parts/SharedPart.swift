@@ -25,8 +25,6 @@ extension Configuration {
 ///
 /// Whoever rolls it out has no say over the host: it names no programs, and files and sockets below one folder alone.
 package struct SharedPart: Sendable {
-    /// Sections that it may have.
-    static let sections = ["listeners", "pools", "maps", "certificates", "resolver", "traces", "drain", "include"]
     /// What the names of the variables begin with that it may read.
     static let variablePrefix = "APUS_SHARED_"
 

@@ -12,7 +12,9 @@ final class FaultReport {
     /// The instances among which the configuration is to work.
     let host: SharedHost
     /// Whether it is about what an object outside of the file adds: that may name nothing of the host.
-    let isOfPart: Bool
+    var isOfPart: Bool { allowedKeys != nil }
+    /// The keys that the container or Kubernetes object may set; nil when a file is read.
+    let allowedKeys: Set<String>?
     /// The files that were read, by ``SourceLocation/source``.
     private var sources: [Source]
     /// What was found so far, in the order it was found.
@@ -40,14 +42,14 @@ final class FaultReport {
     /// `file`: Name of the first file. `host`: The instances among which the configuration is to work.
     init(file: String, host: SharedHost = SharedHost()) {
         self.host = host
-        isOfPart = false
+        allowedKeys = nil
         sources = [Source(name: file, text: "")]
     }
 
     /// A report without errors, for what an object outside of the file adds.
-    init(ofPart origin: String) {
+    init(ofPart origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
         host = SharedHost()
-        isOfPart = true
+        self.allowedKeys = allowedKeys
         sources = [Source(name: origin, text: "")]
     }
 

@@ -20,7 +20,8 @@ extension Field {
             value: entry.tree.value,
             location: entry.tree.location,
             path: Shown.path(path, key: key),
-            report: report
+            report: report,
+            schemaPath: schemaPath(of: key)
         )
     }
 
@@ -53,16 +54,26 @@ extension Field {
                     value: entry.tree.value,
                     location: entry.tree.location,
                     path: Shown.path(path, key: entry.key),
-                    report: report
+                    report: report,
+                    schemaPath: schemaPath
                 )
             )
         }
         return limited(fields, to: limit)
     }
 
+    /// The schema path of a key in this mapping.
+    func schemaPath(of key: String) -> String { schemaPath.isEmpty ? key : "\(schemaPath).\(key)" }
+
     private func elements(_ trees: [Tree]) -> [Field] {
         trees.enumerated().map { index, tree in
-            Field(value: tree.value, location: tree.location, path: "\(path)[\(index)]", report: report)
+            Field(
+                value: tree.value,
+                location: tree.location,
+                path: "\(path)[\(index)]",
+                report: report,
+                schemaPath: schemaPath
+            )
         }
     }
 

@@ -7,6 +7,8 @@ struct Field {
     var location: SourceLocation
     var path: String
     var report: FaultReport
+    /// The path without user-defined names and list indices, such as `pools.tls.ca`.
+    var schemaPath: String = ""
 
     /// Reports an error of this value.
     func fail(_ message: String) {

@@ -153,17 +153,11 @@ struct Inclusion {
             value: entry.tree.value,
             location: entry.keyLocation,
             path: Shown.line(entry.key),
-            report: report
+            report: report,
+            schemaPath: entry.key
         )
-        guard SharedPart.sections.contains(entry.key) else {
-            field.fail(
-                "a shared configuration has \(SharedPart.sections.joined(separator: ", ")) alone; the rest belongs into each host's own file"
-            )
-            return false
-        }
-        guard entry.key == "certificates", let dns = field.entry("dns") else { return true }
-        dns.fail("has programs or keys of the host; move it into each host's own file")
-        return false
+        field.requireAllowedKey()
+        return field.isKeyAllowed
     }
 
     /// Adds the entries of a section that another file has, too.

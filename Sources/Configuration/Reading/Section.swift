@@ -29,6 +29,10 @@ struct Section {
             let path = Shown.path(field.path, key: entry.key)
             field.report.add(message, path: path, at: entry.keyLocation)
         }
+        // Below a forbidden key, the error for that key is enough.
+        if field.report.isOfPart || field.report.shared != nil, field.isKeyAllowed {
+            for key in keys { self.field(key)?.requireAllowedKey() }
+        }
     }
 
     private static func hint(for key: String, among keys: [String], report: FaultReport) -> String {

@@ -126,7 +126,6 @@ extension Route.Tokens {
 
     private static func readKeys(_ section: Section) -> Route.KeyPlace? {
         if let url = section.field("jwks_url") {
-            url.refuseInPart()
             section.field("jwks_file")?.fail("jwks_file and jwks_url exclude each other; keep one")
             let text = url.address(expecting: "a URL such as https://login.example.com/jwks.json") { text in
                 ["http://", "https://"].contains { text.hasPrefix($0) }

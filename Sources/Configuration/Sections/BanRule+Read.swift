@@ -14,8 +14,6 @@ extension BanRule {
     /// Reads `ban`: a rule, or a list of them.
     static func readAll(_ section: Section, of owner: Owner) -> [Self] {
         guard let field = section.field("ban") else { return [] }
-        // A ban holds for all sites of the node.
-        field.refuseInPart()
         return field.list(of: "rules", limit: ruleLimit).compactMap { read($0, of: owner) }
     }
 

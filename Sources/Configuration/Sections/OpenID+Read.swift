@@ -5,8 +5,6 @@ extension Route.OpenID {
 
     /// `outer`: The listener's, which a route that names no issuer has with its own rules.
     static func read(_ field: Field, within outer: Self?) -> Self? {
-        // The node connects to the issuer.
-        field.refuseInPart()
         guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
             return nil
         }

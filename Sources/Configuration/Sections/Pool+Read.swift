@@ -37,7 +37,6 @@ extension Pool {
         pool.timeouts = section.read("timeouts", default: pool.timeouts, Timeouts.read)
         pool.queue = section.read("queue", default: pool.queue, Queue.read)
         pool.critical = section.read("critical", default: pool.critical) { $0.boolean() }
-        section.field("critical")?.refuseInPart()
         pool.slowStart = section.readOptional("slow_start", SlowStart.read)
         pool.panicThreshold = section.readOptional("panic_threshold", readPanicThreshold)
         // A cookie's name has no @.

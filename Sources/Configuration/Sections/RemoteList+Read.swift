@@ -13,7 +13,6 @@ extension Pool.RemoteList {
         guard !given.isEmpty else { return nil }
         let expected = "the URL of a list of backends, such as https://a.example/web"
         let url = section.field("url")?.webURL(expecting: expected)
-        section.field("url")?.refuseInPart()
         var list = Self(url: url?.text ?? "")
         list.interval = section.read("interval", default: list.interval) { $0.duration(in: intervalRange) }
         list.timeout = section.read("timeout", default: list.timeout) { $0.duration(in: .timeouts) }

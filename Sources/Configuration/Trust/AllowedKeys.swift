@@ -1,0 +1,146 @@
+/// The configuration keys that each restricted source may set.
+///
+/// A key that is not listed here works only in the node's own file. Check a new key against the trust table in `docs/security.md`
+/// before you add it.
+enum AllowedKeys {
+    /// The keys of an `apus.backend.KEY` label; the address always comes from the container engine.
+    static let backendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]
+
+    /// The keys that the ingress controller's ConfigMap may set.
+    static let controllerConfigMap: Set<String> = keyPaths(in: "listeners: accept_proxy trusted_proxies")
+
+    /// The keys for container labels and Kubernetes objects: none reads a local file, fetches a URL or affects the whole node.
+    static let tenant: Set<String> = keyPaths(
+        in: """
+            listeners.routes: error_pages intercept_errors pool request_id traces upgrades
+            listeners.routes.basic_auth: realm user_header users
+            listeners.routes.client_limit: connections except
+            listeners.routes.client_limit.key: cookie header
+            listeners.routes.compression: encodings level min_size types
+            listeners.routes.cors: credentials expose_headers headers max_age methods origins
+            listeners.routes.forward_auth: copy_headers host path pool return_to send_headers sign_in sign_in_for
+            listeners.routes.jwt: audience claim_headers cookie issuer leeway query
+            listeners.routes.limits: body_size
+            listeners.routes.match: host methods path path_prefix path_regex
+            listeners.routes.match.body: equals form_field json_pointer limit prefix present regex
+            listeners.routes.match.client: not
+            listeners.routes.match.cookies: exact prefix present regex
+            listeners.routes.match.headers: exact prefix present regex
+            listeners.routes.match.query: exact prefix present regex
+            listeners.routes.mirror: body_size percent pool
+            listeners.routes.pools: pool status weight
+            listeners.routes.rate_limit: burst except per requests
+            listeners.routes.rate_limit.key: cookie header
+            listeners.routes.redirect: host path path_prefix port scheme status strip_query
+            listeners.routes.redirect.query: remove set
+            listeners.routes.request_headers: add remove set
+            listeners.routes.respond: body headers status
+            listeners.routes.response_headers: add remove set
+            listeners.routes.response_rules: expires status
+            listeners.routes.response_rules.headers: add remove set
+            listeners.routes.response_rules.match: status
+            listeners.routes.response_rules.match.headers: exact prefix present regex
+            listeners.routes.response_rules.replace: regex with
+            listeners.routes.retries: attempts hedge non_idempotent on per_try_timeout wait
+            listeners.routes.rewrite: host path path_prefix
+            listeners.routes.rewrite.query: remove set
+            listeners.routes.rewrite_back: cookie_domains cookie_paths locations
+            listeners.routes.split_key: cookie header
+            listeners.routes.timeouts: body idle response tunnel
+            pools: abort_on_close algorithm concurrent_streams drain_deadline keepalive max_connections on_down
+            pools: panic_threshold protocol request_buffering send_proxy
+            pools.backends: address addresses backup max_connections name weight zone
+            pools.hash_key: cookie header
+            pools.health_check: expected_statuses headers healthy_threshold host interval method path port service timeout
+            pools.health_check: type unhealthy_threshold
+            pools.health_check.expect: hex regex
+            pools.health_check.send: hex
+            pools.passive_health: base_ejection consecutive_failures max_ejected_percent max_ejection statuses window
+            pools.queue: limit timeout
+            pools.retries: attempts budget hedge limit non_idempotent on per_try_timeout wait
+            pools.slow_start: window
+            pools.sticky: drain_deadline
+            pools.sticky.app_cookie: name
+            pools.sticky.cookie: domain name path same_site secure ttl
+            pools.timeouts: connect idle keepalive response tunnel
+            pools.tls: ciphers minimum_version server_name verify verify_depth
+            """
+    )
+
+    /// The keys that a rollout may set: none runs a program or controls the host, the cluster or the admin API.
+    static let rollout: Set<String> = tenant.union(rolloutOnly)
+
+    private static let rolloutOnly: Set<String> = keyPaths(
+        in: """
+            : include
+            certificates: chain challenge email profile
+            certificates.account: hmac_file key_id
+            certificates.authority: ca url
+            drain: deadline notice
+            listeners: accept_from accept_proxy address error_pages http2 http3 intercept_errors max_connections
+            listeners: max_requests pool protocol request_id socket trusted_fields trusted_proxies upgrades via
+            listeners.ban: count counts except for max paths within
+            listeners.ban.key: cookie header
+            listeners.ban.lists: headers interval url
+            listeners.basic_auth: realm user_header users users_file
+            listeners.client_limit: connections except
+            listeners.client_limit.key: cookie header
+            listeners.compression: encodings level min_size types
+            listeners.cors: credentials expose_headers headers max_age methods origins
+            listeners.forward_auth: copy_headers host path pool return_to send_headers sign_in sign_in_for
+            listeners.jwt: audience claim_headers cookie issuer jwks_file jwks_url leeway query
+            listeners.limits: body_size concurrent_streams header_fields header_size min_rate
+            listeners.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session signed_out
+            listeners.openid.allow: claims domains emails groups
+            listeners.rate_limit: burst except per requests
+            listeners.rate_limit.key: cookie header
+            listeners.response_rules: expires status
+            listeners.response_rules.headers: add remove set
+            listeners.response_rules.match: status
+            listeners.response_rules.match.headers: exact prefix present regex
+            listeners.response_rules.replace: regex with
+            listeners.rewrite_back: cookie_domains cookie_paths locations
+            listeners.routes.ban: count counts except for max paths within
+            listeners.routes.ban.key: cookie header
+            listeners.routes.basic_auth: users_file
+            listeners.routes.files: folder hidden index precompressed try types
+            listeners.routes.jwt: jwks_file jwks_url
+            listeners.routes.match.maps: exact prefix present regex
+            listeners.routes.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
+            listeners.routes.openid: signed_out
+            listeners.routes.openid.allow: claims domains emails groups
+            listeners.sessions: limit responses
+            listeners.timeouts: body head idle
+            listeners.tls: alpn auto ciphers minimum_version strict_sni
+            listeners.tls.certificates: certificate key
+            listeners.tls.client_certificates: ca crl mode verify_depth
+            listeners.tls.handshakes: limit timeout
+            listeners.tls.hsts: include_subdomains max_age preload
+            listeners.traces: header parent share
+            maps: default exact hosts ignore_case key networks prefix regex
+            pools: critical
+            pools.backends: file headers interval max_size srv timeout url
+            pools.backends.tls: ca certificate ciphers key minimum_version server_name verify verify_depth
+            pools.sticky: key_file
+            pools.tls: ca certificate key
+            resolver: servers timeout
+            resolver.hold: empty failed
+            resolver.interval: max min
+            traces: attributes ca headers queue to
+            traces.sample: header parent share
+            """
+    )
+
+    /// Expands lines of the form `PARENT: KEY KEY` to the paths of those keys and of their ancestors.
+    private static func keyPaths(in table: String) -> Set<String> {
+        var paths: Set<String> = []
+        for line in table.split(separator: "\n") {
+            let words = line.split(separator: " ")
+            for key in words.dropFirst() {
+                let components = words[0].dropLast().split(separator: ".") + [key]
+                paths.formUnion(components.indices.map { components[...$0].joined(separator: ".") })
+            }
+        }
+        return paths
+    }
+}

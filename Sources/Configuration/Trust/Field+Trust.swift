@@ -1,0 +1,19 @@
+extension Field {
+    /// Whether the source of this value may set its key.
+    var isKeyAllowed: Bool {
+        let allowedKeys = sharedPart == nil ? report.allowedKeys : AllowedKeys.rollout
+        return schemaPath.isEmpty || allowedKeys?.contains(schemaPath) != false
+    }
+
+    /// Reports an error unless the source of this value may set its key.
+    func requireAllowedKey() {
+        if !isKeyAllowed { fail(Self.restrictionMessage) }
+    }
+
+    /// Rejects a value that a tenant may not give to an otherwise allowed key, such as a Unix socket as a backend.
+    func refuseInPart() {
+        if report.isOfPart, isKeyAllowed { fail(Self.restrictionMessage) }
+    }
+
+    private static let restrictionMessage: String = "allowed only in the node's own file; remove it here"
+}
