@@ -83,6 +83,8 @@ import Testing
             ("pool: own", "include: [/etc/apus/cluster.key]", "below /etc/apus/shared"),
             ("pool: own", "admin: {address: \"0.0.0.0:9901\"}", "own file"),
             ("pool: own", "rollout: {folder: /}", "own file"),
+            ("pool: own", "pools: {p: {backends: ['127.0.0.1:9901']}}", "admin API"),
+            ("pool: own", "pools: {p: {backends: ['LocalHost.:9901']}}", "admin API"),
             ("pool: own", "log: {access: /etc/cron.d/x}", "own file"),
             ("pool: own", "certificates: {dns: {hook: /bin/sh}}", "own file"),
         ]

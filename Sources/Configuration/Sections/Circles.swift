@@ -28,6 +28,17 @@ struct Circles {
         }
     }
 
+    /// Rejects each backend of a rollout that is an address of the admin API, which the rollout could otherwise publish.
+    func rejectRolloutBackends(reaching adminAddresses: [Endpoint]) {
+        for pool in pools {
+            for (index, backend) in pool.backends.enumerated()
+            where adminAddresses.contains(where: { backend.address.canonical.leads(to: $0) }) {
+                guard let entry = field(of: index, in: pool), entry.sharedPart != nil else { continue }
+                entry.fail("is this node's admin API; set admin.token_file, or move the pool to the node's own file")
+            }
+        }
+    }
+
     private func field(of backend: Int, in pool: Pool) -> Field? {
         guard case .mapping(let named)? = section.field("pools")?.value,
             case .mapping(let keys)? = named.first(where: { $0.key == pool.name })?.tree.value,

@@ -38,6 +38,9 @@ extension Configuration {
         let maps = ValueMap.readAll(section.field("maps"))
         ValueMap.checkPools(section.field("maps"), maps, named: listeners.flatMap(\.listener.routes))
         let circles = Circles(section, pools: pools)
+        if written?.access.tokenFile == nil {
+            circles.rejectRolloutBackends(reaching: written?.addresses.map(\.endpoint) ?? [adminDefault])
+        }
         let conditions = IdentityConditions(maps)
         for (listener, field) in listeners {
             circles.check(listener)
