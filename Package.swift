@@ -218,7 +218,10 @@ let package = Package(
             dependencies: ["ApusConfiguration", "Base", "TestSupport", "Rollouts"]
         ),
         .testTarget(name: "FilesTests", dependencies: ["ApusConfiguration", "Base", "Files", "HTTPWire"]),
-        .testTarget(name: "KubernetesTests", dependencies: ["ApusConfiguration", "Base", "Kubernetes"]),
+        .testTarget(
+            name: "KubernetesTests",
+            dependencies: ["ApusConfiguration", "Base", "HTTPWire", "Kubernetes", "Proxy", "Routing", "TestSupport"]
+        ),
         .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
         .testTarget(
             name: "DiscoveryTests",

@@ -16,6 +16,8 @@ package final class CompiledGroup: Sendable {
     // See `Router`.
     let changesAnswers: Bool
     let looksAtPath: Bool
+    /// The hosts of the routes that depend on the path; nil if such a route matches every host.
+    private let pathDependentHosts: HostPatterns?
     let bodyLimit: Int
 
     /// Compiles the routes of the group with an index.
@@ -39,10 +41,18 @@ package final class CompiledGroup: Sendable {
         self.changesAnswers =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.crossOrigin != nil }
         self.bodyLimit = compiled.compactMap { $0.body?.limit }.max() ?? 0
-        self.looksAtPath = routes.contains { $0.looksAtPath }
+        let hostLists = routes.filter { $0.looksAtPath }.map(\.match.hosts)
+        var routesByPattern: [[Int]] = []
+        self.looksAtPath = !hostLists.isEmpty
+        self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
         let takesAll = routes.first?.match.isUnconditional == true && compiled.first?.sparesSecure == nil
         self.targetOfAll = takesAll ? compiled.first?.target : nil
         self.table = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
+    }
+
+    /// Whether a route for this host depends on the path.
+    func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
+        self.pathDependentHosts?.narrowest(for: host) != HostPatterns.every
     }
 
     /// The first of its routes that matches a request; `path`: As it is compared.

@@ -63,7 +63,7 @@ package final class Router: Sendable {
     ) -> FoundRoute {
         if let target = self.onlyTarget { return FoundRoute(target: target) }
         let path = skipsHost ? RequestPath.behindHost(request.path) : request.path
-        return self.withComparedPath(path) { path in
+        return self.withComparedPath(path, of: request) { path in
             var found = self.groups[0].find(request, path: path, body: body, budget: budget)
             func search(_ bucket: Int) {
                 for group in self.buckets[bucket] {
@@ -86,12 +86,24 @@ package final class Router: Sendable {
         return self.actions(index, group: group).hasPathJudge
     }
 
+    /// Whether the request's path must be normalized; routes that tenants add for other hosts do not count.
+    package func dependsOnPath(of request: RequestView) -> Bool {
+        if self.countsPaths || self.groups[0].looksAtPath { return true }
+        guard !self.buckets.isEmpty else { return false }
+        let host = request.parser.request.host.slice(of: request.bytes)
+        func dependsOnPath(in bucket: Int) -> Bool {
+            self.buckets[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
+        }
+        return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.widerBucket)
+    }
+
     /// Calls `find` with the path as routes compare it, unless it is one that backends may take for another.
     private func withComparedPath(
         _ path: UnsafeRawBufferPointer,
+        of request: RequestView,
         _ find: (UnsafeRawBufferPointer) -> FoundRoute
     ) -> FoundRoute {
-        guard self.looksAtPath, !RequestPath.isPlain(path) else { return find(path) }
+        guard self.looksAtPath, !RequestPath.isPlain(path), self.dependsOnPath(of: request) else { return find(path) }
         if DotSegments.occur(in: path) { return FoundRoute(target: .unresolved) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { compared in
             guard let length = RequestPath.write(path, into: compared) else { return FoundRoute(target: .unclear) }

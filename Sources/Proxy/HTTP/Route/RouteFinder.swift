@@ -26,7 +26,9 @@ enum RouteFinder {
     ) -> Finding {
         let found = router.find(request, body: body, budget: budget)
         if found.target == .unresolved { return .otherPath(.resolved) }
-        if router.looksAtPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0 {
+        if router.looksAtPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
+            router.dependsOnPath(of: request)
+        {
             // Many readers take what follows two slashes for a host, and would see another path than the others.
             if router.hasPathJudge(found.target)
                 || router.target(for: request, body: body, budget: budget, skipsHost: true) != found.target

@@ -1,0 +1,90 @@
+import ApusConfiguration
+import HTTPWire
+import TestSupport
+import Testing
+
+@testable import Kubernetes
+@testable import Proxy
+@testable import Routing
+
+/// Adds random objects to the namespace `other`, and compares how a node handles the hosts of the namespace `shop`.
+@Suite struct TenantIsolationTests {
+    private static let annotations = [
+        ["use-regex": "true"], ["rewrite-target": "/$1"], ["ssl-redirect": "false"], ["force-ssl-redirect": "true"],
+        ["app-root": "/app"], ["enable-cors": "true"], ["limit-rps": "1"], ["affinity": "cookie"],
+        ["canary": "true", "canary-weight": "100"], ["from-to-www-redirect": "true"], ["proxy-body-size": "1"],
+        ["whitelist-source-range": "10.0.0.0/8"], ["auth-type": "basic", "auth-secret": "shop/tls"],
+        ["auth-url": "http://web.other.svc.cluster.local/", "auth-response-headers": "Authorization"],
+        ["custom-http-errors": "404", "default-backend": "web"], ["server-snippet": "deny all;"],
+        ["permanent-redirect": "https://other.test"], ["ssl-passthrough": "true"],
+    ]
+    private static let paths = ["/", "/api", "/api/v1", "/.well-known/acme-challenge", "/(.*)"]
+
+    /// Describes the route, pool and stripped headers for a set of requests to `shop.test`, and the host's certificates.
+    private func behavior(_ world: inout World) throws -> [String] {
+        let configuration = world.join().whole
+        var lines: [String] = []
+        for listener in configuration.listeners {
+            let limits = ListenerSettings.Limits()
+            let routes = try ListenerRoutes(listener, limiters: RateLimiterMaker(), limits: limits, former: nil)
+            for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
+                let line = Sample.withRequest(line: "GET \(path) HTTP/1.1", host: "shop.test") { parser, bytes in
+                    describe(RequestView(parser, bytes), routes, configuration)
+                }
+                lines.append("\(listener.name) \(path) \(try #require(line))")
+            }
+            lines += (listener.tls?.supplied ?? []).filter { $0.hosts.contains("shop.test") }.map(\.name)
+        }
+        return lines
+    }
+
+    private func describe(_ request: RequestView, _ routes: ListenerRoutes, _ configuration: Configuration) -> String {
+        let found = routes.router.find(request, body: .unusable, budget: ScanBudget())
+        guard found.isMatch else { return "\(found.target)" }
+        var route = routes.layout.routes[found.place.group][found.place.index]
+        var pool = ""
+        if case .pool(let index) = route.target { (pool, route.target) = ("\(configuration.pools[index])", .pool(0)) }
+        let stripsHeaders = routes.hostScopedHeaders(for: request, at: found.place) != nil
+        return "\(route) \(pool) \(routes.needs.hiddenHeaders) \(stripsHeaders)"
+    }
+
+    private func addObject(_ name: String, hosts: [String], to world: inout World, _ maker: inout InputMaker) throws {
+        let host = maker.element(hosts)
+        switch maker.below(6) {
+        case 0: try world.secret("other/tls", ["tls.crt": "other chain", "tls.key": "key"])
+        case 1: try world.add(ConfigMap.self, "other/nginx", #""data": {"proxy-body-size": "1"}"#)
+        case 2: try world.route("other/\(name)", hosts: ["shop.test"])
+        default:
+            var annotations = maker.element(Self.annotations).merging(maker.element(Self.annotations)) { $1 }
+            if maker.chance(20) { annotations["server-alias"] = maker.element(hosts) }
+            var spec = #""ingressClassName": "nginx""#
+            if maker.chance(40) { spec += #", "tls": [{"hosts": ["\#(host)", "shop.test"], "secretName": "tls"}]"# }
+            if maker.chance(20) { spec += #", "defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}"# }
+            try world.ingress("other/\(name)", annotations, host: host, path: maker.element(Self.paths), spec: spec)
+        }
+    }
+
+    @Test("another tenant's objects never change how a host is served", arguments: [false, true])
+    func isolationTrials(exclusiveHosts: Bool) async throws {
+        // Without exclusive_hosts, tenants share a host on purpose when both name it.
+        let hosts =
+            ["other.test", "*.other.test", "a.shop.test"] + (exclusiveHosts ? ["shop.test", "www.shop.test"] : [])
+        try await tryInputs(40) { maker in
+            var world = try World.withGateways(", exclusive_hosts: \(exclusiveHosts)")
+            try world.gateway()
+            try world.route("shop/site", hosts: ["shop.test"])
+            try world.secret("shop/tls", ["tls.crt": "chain", "tls.key": "key"])
+            let tls = maker.element(["", #", "tls": [{"hosts": ["shop.test"], "secretName": "tls"}]"#])
+            let spec = #""ingressClassName": "nginx""# + tls
+            try world.ingress("shop/site", host: "shop.test", path: maker.element(["/", "/api"]), spec: spec)
+            try world.settle()
+            let expected = try behavior(&world)
+            try #require(expected.contains { $0.contains("web.80@site.shop") })
+            for index in 0..<4 {
+                try addObject("object\(index)", hosts: hosts, to: &world, &maker)
+                let changes = try behavior(&world).difference(from: expected)
+                try #require(changes.isEmpty, "\(changes.map { "\($0)".prefix(300) })")
+            }
+        }
+    }
+}
