@@ -39,6 +39,7 @@ extension SocketConnection {
 
     /// Sends bytes without queueing them, if the kernel accepts all.
     func sendNow(_ bytes: ByteBuffer) {
+        assert(self.loop.isOnThread)
         self.sendHeld()
         guard self.takesOutput, self.output.queue.isEmpty, !self.output.isFull, !self.isConnecting else {
             self.enqueue(bytes)
@@ -102,6 +103,7 @@ extension SocketConnection {
 
     /// Sends a part of a file as far as the kernel accepts it, without copying it.
     func sendNow(_ file: OpenFile, _ part: Range<Int>) -> FileSending {
+        assert(self.loop.isOnThread)
         self.flush()
         self.sendHeld()
         guard self.takesOutput, !self.isConnecting else { return .full }

@@ -168,6 +168,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     // MARK: Reading and writing
 
     package override func read() {
+        assert(self.loop.isOnThread)
         guard !self.input.isAwaited, !self.input.isOver, self.socket >= 0 else { return }
         self.input.isAwaited = true
         if self.input.isReadable, !self.input.isDelivering { self.loop.continueSoon(self) }
@@ -180,6 +181,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package override func send(_ file: OpenFile, _ part: Range<Int>) -> FileSending { self.sendNow(file, part) }
 
     package override func enqueue(_ bytes: ByteBuffer) {
+        assert(self.loop.isOnThread)
         self.sendHeld()
         guard self.takesOutput else { return }
         self.output.queue.append(bytes, isSlow: self.output.isFull)
@@ -187,6 +189,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func flush() {
+        assert(self.loop.isOnThread)
         if self.needsFlush, !self.holdQueued() { self.sendQueued() }
     }
 
@@ -206,6 +209,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     // MARK: The end
 
     package override func endOutput() {
+        assert(self.loop.isOnThread)
         self.sendHeld()
         guard self.takesOutput else {
             if self.output.isOver, !self.isOutputBroken { self.tellLater(.outputEnd) }
@@ -234,6 +238,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func close(isOrderly: Bool) {
+        assert(self.loop.isOnThread)
         self.sendHeld()
         guard self.socket >= 0 else { return }
         self.loop.close(self.socket)

@@ -125,6 +125,7 @@ package final class SocketLoop: @unchecked Sendable {
     ///
     /// `isShared`: Whether other loops or processes wait for the same datagrams, so that not all of them need to be woken.
     package func watch(_ socket: CInt, for source: SocketSource, isShared: Bool = false) -> Bool {
+        assert(self.isOnThread)
         let events = isShared ? CLINUX_READABLE | CLINUX_EXCLUSIVE : CLINUX_READABLE
         var event = clinux_event(events: events, data: self.table.add(source, for: socket))
         return clinux_epoll_control(self.poller, CLINUX_WATCH, socket, &event) == 0
@@ -136,6 +137,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// The source must process each event completely, or remember it. `withRoom`: Whether free buffer space for writing is
     /// reported too. `isKnown`: Whether the socket is already watched, so that only the kinds of events change.
     func watchChanges(of socket: CInt, for source: SocketSource, withRoom: Bool, isKnown: Bool = false) -> Bool {
+        assert(self.isOnThread)
         var events = CLINUX_CHANGES | CLINUX_READABLE | CLINUX_FINISHED | CLINUX_URGENT
         if withRoom { events |= CLINUX_WRITABLE }
         var event = clinux_event(events: events, data: self.table.add(source, for: socket))
@@ -145,11 +147,13 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Closes a socket; no further event of it is reported.
     package func close(_ socket: CInt) {
+        assert(self.isOnThread)
         self.table.remove(socket)
         Glibc.close(socket)
     }
 
     package func unwatch(_ socket: CInt) {
+        assert(self.isOnThread)
         self.table.remove(socket)
         var event = clinux_event(events: 0, data: 0)
         _ = clinux_epoll_control(self.poller, CLINUX_UNWATCH, socket, &event)
@@ -157,10 +161,14 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Keeps an ended source alive for the rest of the turn, whose events may still refer to it, and informs it when the turn has
     /// ended.
-    package func keepForThisTurn(_ source: SocketSource) { self.ended.append(source) }
+    package func keepForThisTurn(_ source: SocketSource) {
+        assert(self.isOnThread)
+        self.ended.append(source)
+    }
 
     /// Lets a source continue its work in the next turn, after all sources with events.
     func continueNextTurn(_ source: SocketSource) {
+        assert(self.isOnThread)
         guard !source.isUnfinished else { return }
         source.isUnfinished = true
         self.unfinished.append(source)
@@ -169,6 +177,7 @@ package final class SocketLoop: @unchecked Sendable {
     /// Lets a source go on when the calls under way have returned: behind the events of this turn while these are served, which
     /// saves a look for new ones, and else in the next turn.
     package func continueSoon(_ source: SocketSource) {
+        assert(self.isOnThread)
         guard self.isServingEvents else { return self.continueNextTurn(source) }
         guard !source.isUnfinished else { return }
         source.isUnfinished = true
@@ -220,6 +229,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Schedules a task; to be called on the loop's thread.
     func perform(_ number: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
+        assert(self.isOnThread)
         self.alarms.add(number, at: deadline, task)
     }
 
@@ -231,7 +241,10 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Cancels a scheduled task; to be called on the loop's thread.
-    package func removeAlarm(_ number: UInt64) { self.alarms.remove(number) }
+    package func removeAlarm(_ number: UInt64) {
+        assert(self.isOnThread)
+        self.alarms.remove(number)
+    }
 
     /// Ends the thread after it has run all tasks added so far.
     package func finish() { self.perform { self.isEnding = true } }
