@@ -18,10 +18,9 @@ extension ListeningSocket {
             clinux_filter_step(code: UInt16(CLINUX_KEEP), skipped_if_true: 0, skipped_if_false: 0, value: 0),
             clinux_filter_step(code: UInt16(CLINUX_KEEP), skipped_if_true: 0, skipped_if_false: 0, value: .max),
         ]
-        steps.withUnsafeMutableBufferPointer { steps in
+        let result = steps.withUnsafeMutableBufferPointer { steps in
             var filter = clinux_filter(length: UInt16(steps.count), steps: steps.baseAddress)
-            // If the kernel refuses the filter, some connections are lost when many arrive at the same moment.
-            setsockopt(
+            return setsockopt(
                 self.descriptor,
                 SOL_SOCKET,
                 CLINUX_ATTACH_FILTER,
@@ -29,5 +28,15 @@ extension ListeningSocket {
                 socklen_t(MemoryLayout<clinux_filter>.size)
             )
         }
+        // Recent kernels require CAP_NET_ADMIN for a filter on a TCP socket. Few clients send packets with the highest TTL.
+        if result != 0 { Self.setMinimumTTL(255, on: self.descriptor) }
+    }
+
+    /// Makes the kernel drop the socket's incoming packets that have a lower TTL (RFC 5082); accepted sockets inherit the value.
+    package static func setMinimumTTL(_ ttl: CInt, on socket: CInt) {
+        var value = ttl
+        let size = socklen_t(MemoryLayout<CInt>.size)
+        setsockopt(socket, CInt(IPPROTO_IP), IP_MINTTL, &value, size)
+        setsockopt(socket, CInt(IPPROTO_IPV6), IPV6_MINHOPCOUNT, &value, size)
     }
 }

@@ -97,6 +97,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
             }
             do throws(IOError) {
                 guard let connection = try StreamSocket.accept(from: self.socket.descriptor) else { return }
+                if self.isClosed { ListeningSocket.setMinimumTTL(0, on: connection.socket) }
                 self.take(connection, of: slots)
             } catch {
                 self.failed(error)
@@ -167,12 +168,12 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     private func closeSocket() {
         guard !self.isClosed else { return }
+        self.isClosed = true
         if !self.isBroken {
             // Otherwise clients that connect without a pause would never let the queue become empty.
             self.socket.keepOutNewConnections()
             self.accept(atMost: 2 * Int(ListeningSocket.backlog))
         }
-        self.isClosed = true
         self.unwatch()
         Glibc.close(self.socket.descriptor)
         // This iteration of the event loop may have more events for this object.
