@@ -1,5 +1,5 @@
+import Dispatch
 import Glibc
-import UnixSignals
 
 /// Ends the process at once when somebody presses Ctrl-C again: the first one began an orderly end, which may take as long as
 /// `drain` says.
@@ -9,13 +9,16 @@ enum SecondInterrupt {
 
     /// Counts from now on, and not from whenever a thread is free: the first one must not be missed.
     static func watch() async {
-        let interrupts = await UnixSignalsSequence(trapping: .sigint)
-        Task.detached {
-            var count = 0
-            for await _ in interrupts {
-                count += 1
-                if count == 2 { _exit(Self.status) }
-            }
+        let source = DispatchSource.makeSignalSource(signal: SIGINT)
+        var count: UInt = 0
+        // The handler retains its source for the life of the process. On a busy host, one event can stand for several signals.
+        source.setEventHandler {
+            count += source.data
+            if count >= 2 { _exit(Self.status) }
+        }
+        await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+            source.setRegistrationHandler { continuation.resume() }
+            source.resume()
         }
     }
 }
