@@ -35,6 +35,8 @@ struct StreamLastWordTests {
                 while Self.unsentBytes(stream) > 0 { _ = try await node.metric(passed) }
                 _ = try await node.metric(passed)
             } while try await node.metric(passed) == count
+            // A child process may still hold the socket, so closing it does not send the FIN at once.
+            stream.finish()
             gate.open()
             try backend.record.wait("the backend's end") { $0.ended == [0] }
             startThread { try? client.send([UInt8](repeating: 1, count: said)) }
