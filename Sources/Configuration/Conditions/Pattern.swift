@@ -77,7 +77,7 @@ package struct Pattern: Hashable {
 
     /// The regular expression for all values that another one does not match.
     package static func opposite(of expression: String) -> String {
-        let isOne = !expression.contains("|") || expression.hasPrefix("(?:") && expression.hasSuffix(")")
+        let isOne = !expression.utf8.contains(UInt8(ascii: "|"))
         return isOne ? "(?!\(expression)$).*" : "(?!(?:\(expression))$).*"
     }
 

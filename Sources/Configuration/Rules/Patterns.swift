@@ -46,6 +46,10 @@ package enum Patterns {
 
     /// The expression that matches whole values as this one finds a part of them, and whether this one has `^` or `$` at an end.
     package static func whole(_ expression: String) -> (expression: String, wasAnchored: Bool) {
+        guard hasSimpleSyntax(expression) else {
+            // `\E` ends an open `\Q`, and has no effect otherwise.
+            return (".*?(?:\(expression)\\E).*", false)
+        }
         let options = expression.prefixMatch(of: #/\(\?[a-zA-Z]+\)/#).map { String($0.output) } ?? ""
         let alternatives = alternatives(of: String(expression.dropFirst(options.count)))
         var isAnchored = false
@@ -104,5 +108,19 @@ package enum Patterns {
             }
         }
         return alternatives
+    }
+
+    /// Whether a regex can be split into alternatives and edited at its ends without a full PCRE2 parser.
+    ///
+    /// Quoting, comments, extended mode, verbs and some character classes hide metacharacters. So do combining marks, which Swift
+    /// merges with the preceding character.
+    private static func hasSimpleSyntax(_ regex: String) -> Bool {
+        let markers = ["\\Q", "\\E", "\\c", "(?#", "(*", "[]", "[^]", "[:"]
+        guard regex.count == regex.unicodeScalars.count, !markers.contains(where: { regex.contains($0) }) else {
+            return false
+        }
+        return !regex.split(separator: "(?", omittingEmptySubsequences: false).dropFirst().contains { group in
+            group.prefix { $0.isLetter || $0 == "^" }.contains("x")
+        }
     }
 }

@@ -1,0 +1,24 @@
+import ApusConfiguration
+import Routing
+import TestSupport
+import Testing
+
+@Suite struct RegexRewriteTests {
+    private func matches(_ regex: String, _ subject: String) throws -> Bool? {
+        try withBytes(subject) { try RegularExpression(regex).matches($0, within: ScanBudget()) }
+    }
+
+    @Test(arguments: [
+        (#"\Qa|b"#, "/a|b/", "a"), ("a[]|]", "/a|/", "a."), ("a[[:digit:]|]", "/a1/", "a."),
+        ("a(?#()|b", "/a/", "c"), ("a|\u{301}", "/a/", "c"), (#"a\Q$"#, "a$b", "a"),
+    ])
+    func searchKeepsItsMeaningAsAFullMatch(regex: String, matching: String, other: String) throws {
+        let rewritten = Pattern(kind: .expression, text: regex).expression
+        #expect(try matches(rewritten, matching) == true)
+        #expect(try matches(rewritten, other) == false)
+    }
+
+    @Test func negationAnchorsEveryAlternative() throws {
+        #expect(try matches(Pattern.opposite(of: "(?:a)|(?:b)"), "ab") == true)
+    }
+}
