@@ -278,8 +278,9 @@ prepare_debug_build() {
 }
 
 # Runs a command again and again until it succeeds: wait_until SECONDS COMMAND...
+# APUS_TIMEOUT_FACTOR multiplies the timeout, for a machine that is busy with other checks.
 wait_until() {
-    local end=$((SECONDS + $1))
+    local end=$((SECONDS + $1 * ${APUS_TIMEOUT_FACTOR:-1}))
     shift
     until "$@" >/dev/null 2>&1; do
         if ((SECONDS >= end)); then return 1; fi
