@@ -324,6 +324,13 @@ let package = Package(
         ),
         .testTarget(name: "Simulation", dependencies: ["Balancing", "Base", "Gossip", "Health"]),
         .testTarget(name: "TidyTests"),
+        .testTarget(
+            name: "Fuzz",
+            dependencies: [
+                "Access", "ApusConfiguration", "Base", "Certificates", "Cluster", "Cryptography", "Gossip", "HTTPWire",
+                "Import", "Kubernetes", "Rollouts", "Routing", "Sharing", "Statistics", "TestSupport",
+            ]
+        ),
     ],
     swiftLanguageModes: [.v6]
 )
@@ -399,6 +406,18 @@ if isOn("APUS_STATIC") {
             .unsafeFlags(["-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections"])
         ]
     }
+}
+
+// Turns the fuzz targets into a program, and instruments the modules of Apus. See Integration/fuzz.sh.
+if isOn("APUS_FUZZ"), let index = package.targets.firstIndex(where: { $0.name == "Fuzz" }) {
+    package.targets[index] = .executableTarget(
+        name: "Fuzz",
+        dependencies: package.targets[index].dependencies,
+        path: "Tests/Fuzz",
+        swiftSettings: [.define("APUS_FUZZ"), .enableExperimentalFeature("Extern")],
+        linkerSettings: [.unsafeFlags(["-sanitize=address"])]
+    )
+    for target in package.targets { target.swiftSettings?.append(.unsafeFlags(["-sanitize=fuzzer,address"])) }
 }
 
 // Benchmarks of single parts; only who asks for them builds what they need. See Integration/bench-parts.sh.

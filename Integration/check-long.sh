@@ -3,7 +3,7 @@
 # 10,000 seeds, speed, an upgrade from the release and back, the package on hosts with systemd, the container image, a whole site
 # of hosts, and two builds that must be the same.
 #
-#   APUS_RELEASED      the revision that is upgraded from; default: the last release
+#   APUS_RELEASED      the revisions to upgrade from; default: the first and the last release
 #   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -11,7 +11,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source-path=SCRIPTDIR source=support/steps.sh
 source "$APUS_ROOT/Integration/support/steps.sh"
 
-APUS_RELEASED=${APUS_RELEASED:-a74541a}
+APUS_RELEASED=${APUS_RELEASED:-a74541a 52edda9d}
 
 try_parsers() {
     APUS_LONG_SECONDS=600 "$APUS_ROOT/Integration/test.sh"
@@ -21,12 +21,19 @@ simulate_clusters() {
     APUS_SIMULATION_SEEDS=10000 "$APUS_ROOT/Integration/test.sh" --filter '^Simulation\.'
 }
 
+test_with_sanitizer() {
+    APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
+        ASAN_OPTIONS=detect_leaks=0 "$APUS_ROOT/Integration/test.sh" --sanitize=address
+}
+
 build_package() {
     "$APUS_ROOT/Packaging/build-deb.sh" --output "$APUS_ROOT/.build-deb"
 }
 
 step "all parsers on new inputs, for ten minutes" try_parsers
 step "whole clusters on a virtual network, from 10,000 seeds" simulate_clusters
+step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
+step "data plane tests under AddressSanitizer" test_with_sanitizer
 needed_step "release build" build_apus
 export APUS
 # The limit is far above the noise, so it is only exceeded when every request has become slower.
@@ -40,13 +47,17 @@ step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/ch
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
 step "64 MB to 100 nodes" "$APUS_ROOT/Integration/check-large-rollout.sh" --hundred
 step "the conformance tests of Gateway API" "$APUS_ROOT/Integration/check-gateways.sh"
-step "an upgrade from $APUS_RELEASED and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$APUS_RELEASED"
+for revision in $APUS_RELEASED; do
+    step "an upgrade from $revision and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$revision"
+done
 needed_step "the package" build_package
 APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)
 export APUS_DEB
 step "apt repository on Debian 12 and 13" "$APUS_ROOT/Packaging/check-repository.sh" "$APUS_DEB"
 step "HTTP/3 under systemd on Debian 12 and 13" "$APUS_ROOT/Packaging/check-http3.sh" "$APUS_DEB"
-step "the package over that of $APUS_RELEASED" "$APUS_ROOT/Packaging/check-upgrade.sh" "$APUS_RELEASED" "$APUS_DEB"
+for revision in $APUS_RELEASED; do
+    step "the package over that of $revision" "$APUS_ROOT/Packaging/check-upgrade.sh" "$revision" "$APUS_DEB"
+done
 step "the package on Debian 12 with systemd" "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
 step "the package on Debian 13 with systemd" env APUS_DEBIAN=trixie "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
 step "the first day on Debian 12 and 13, by the manual" "$APUS_ROOT/Packaging/check-first-day.sh" "$APUS_DEB"

@@ -265,6 +265,7 @@ prepare_debug_build() {
     local directory=$APUS_ROOT/.build-debug
     # A subset of the modules depends on other packages than the whole.
     if [[ -n ${APUS_ONLY:-} ]]; then directory=$APUS_ROOT/.build-only; fi
+    directory=${APUS_BUILD_DIRECTORY:-$directory}
     require_build_tools
     use_quick_clang
     DEBUG_FLAGS=(

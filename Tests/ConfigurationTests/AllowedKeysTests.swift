@@ -23,7 +23,7 @@ import Testing
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
         let report = FaultReport(file: name)
         report.begin(SharedPart(name: name, places: [:], matches: [:], folder: "/etc"))
-        let tree = try #require(YAMLReader.tree(of: yaml, source: report.addSource(named: name), report: report))
+        let tree = try #require(YAMLReader.tree(of: yaml, report: report, source: report.addSource(named: name)))
         _ = Configuration.read(Field(value: tree.value, location: tree.location, path: "", report: report))
         let rejected = report.errors.filter { $0.message.hasPrefix("allowed only") }.map(\.path)
         #expect(rejected.filter { $0.contains(".") && $0 != "certificates.dns" } == [])

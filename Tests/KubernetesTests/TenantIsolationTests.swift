@@ -25,8 +25,9 @@ import Testing
         let configuration = world.join().whole
         var lines: [String] = []
         for listener in configuration.listeners {
-            let limits = ListenerSettings.Limits()
-            let routes = try ListenerRoutes(listener, limiters: RateLimiterMaker(), limits: limits, former: nil)
+            let limits = ListenerSettings.Limits(slots: ListenerSlots(listener), buckets: BucketTable(sets: 1))
+            let limiters = RateLimiterMaker(listener: listener.name, table: limits.buckets)
+            let routes = try ListenerRoutes(listener, limiters: limiters, limits: limits, former: nil)
             for path in ["/", "/api", "/API/v1", "/api/v1/a", "/a/../api", "/a%2f..%2fb", "//api"] {
                 let line = Sample.withRequest(line: "GET \(path) HTTP/1.1", host: "shop.test") { parser, bytes in
                     describe(RequestView(parser, bytes), routes, configuration)
