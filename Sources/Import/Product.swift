@@ -1,11 +1,11 @@
-/// A program whose configuration can be read.
+/// A proxy whose configuration can be imported.
 package enum Product: String, Sendable, CaseIterable {
     case nginx
     /// HAProxy.
     case haproxy
     case envoy
 
-    /// Its name as people write it.
+    /// The display name.
     var name: String {
         switch self {
         case .nginx: "nginx"
@@ -20,7 +20,9 @@ package enum Product: String, Sendable, CaseIterable {
         "cache", "http-errors", "ring", "log-forward", "fcgi-app", "crt-store", "traces", "log-profile", "acme",
     ]
 
-    /// The program that a text is for, by the first line that tells; nil when none does.
+    /// Detects the product from the first distinctive line.
+    ///
+    /// Returns nil if there is none.
     package static func of(_ text: String) -> Self? {
         var hasName = false
         for line in text.split(whereSeparator: \.isNewline) {

@@ -1,4 +1,4 @@
-/// A line of a file.
+/// A file name and line number.
 package struct Place: Hashable, Sendable, CustomStringConvertible {
     /// The file's name, as it was given or included.
     package var file: String
@@ -9,34 +9,34 @@ package struct Place: Hashable, Sendable, CustomStringConvertible {
     package var description: String { "\(file):\(line)" }
 }
 
-/// A remark on a directive that was not simply carried over.
+/// A diagnostic for a directive that was not imported exactly.
 package struct Remark: Hashable, Sendable {
-    /// How much it matters, the gravest first.
+    /// The severity, most severe first.
     package enum Kind: Int, Sendable, Comparable {
-        /// It restricted access; requests for what it protected are refused now.
+        /// The directive restricted access, so the requests that it protected are now denied.
         case refused
-        /// Requests that depend on it are answered 501 now.
+        /// Requests that depend on the directive now get a 501.
         case unserved
-        /// A file that it names is not on this host.
+        /// A referenced file is missing on this host.
         case absent
-        /// It is not carried over.
+        /// The directive is not imported.
         case missing
-        /// It is carried over, with a difference.
+        /// The directive is imported, but behaves differently.
         case changed
-        /// Apus does so by itself, or has no use for it.
+        /// The behavior is built into Apus or does not apply.
         case unneeded
 
-        /// By how much they matter, the gravest first.
+        /// Orders by severity, most severe first.
         package static func < (one: Self, other: Self) -> Bool { one.rawValue < other.rawValue }
     }
 
-    /// How much it matters.
+    /// The severity.
     package var kind: Kind
-    /// The place of the directive.
+    /// The directive's source position.
     package var place: Place
     /// The directive as it is written, in one line.
     package var directive: String
-    /// What to do instead, or what is different.
+    /// The remedy, or a description of the difference.
     package var advice: String
 }
 
@@ -57,15 +57,14 @@ final class Remarks {
         for remark in remarks where seen.insert(remark).inserted { all.append(remark) }
         return RemarkGroup.groups(of: remarks.filter { $0.kind != .unneeded }).map { group in
             let file = group.first.place.file.split(separator: "/").last ?? ""
-            let word = [.refused: "refused; ", .unserved: "answered 501; "][group.first.kind] ?? ""
+            let word = [.refused: "denied; ", .unserved: "returns 501; "][group.first.kind] ?? ""
             return "\(file):\(group.first.place.line): \(group.directives): \(word)\(group.first.advice)"
         }
     }
 }
 
-/// Remarks that say the same of several directives.
+/// Remarks that give the same advice for several directives.
 struct RemarkGroup {
-    /// The first of them.
     var first: Remark
     private var others: [Remark] = []
 
@@ -99,7 +98,7 @@ struct RemarkGroup {
 }
 
 extension [Remark] {
-    /// The lines for standard error: what was not carried over, then what needs no action.
+    /// The report for standard error: problems first, then directives that need no action.
     package var lines: [String] {
         let told = RemarkGroup.groups(of: filter { $0.kind != .unneeded }).map { group in
             "\(group.first.place): \(group.first.kind.text): \(group.directives): \(group.first.advice)"
@@ -133,10 +132,10 @@ extension Remark {
 extension Remark.Kind {
     fileprivate var text: String {
         switch self {
-        case .refused: "refused now"
-        case .unserved: "answered 501 now"
+        case .refused: "now denied"
+        case .unserved: "now returns 501"
         case .absent: "file missing"
-        case .missing: "not carried over"
+        case .missing: "not imported"
         case .changed: "different"
         case .unneeded: "not needed"
         }

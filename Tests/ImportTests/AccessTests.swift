@@ -3,10 +3,10 @@ import Testing
 
 @testable import Import
 
-/// What restricted access never becomes open.
+/// An import never removes an access restriction.
 @Suite("Access") struct AccessTests {
     @Test(
-        "what cannot be carried over refuses everybody",
+        "an unsupported restriction denies all requests",
         arguments: [
             "auth_basic secret; auth_basic_user_file $host;", "auth_basic secret;", "auth_request /auth;",
             "auth_basic secret; auth_basic_user_file x; auth_request /auth;",
@@ -24,7 +24,7 @@ import Testing
         #expect(answer.status == 403)
     }
 
-    @Test("off is off, and an address may do in place of a password")
+    @Test("auth_basic off and satisfy any do not deny everyone")
     func allowed() throws {
         let off = try nginx("server { auth_basic x; location / { auth_basic off; proxy_pass http://10.0.0.1; } }")
         #expect(!off.yaml.contains("403"))
@@ -35,7 +35,7 @@ import Testing
         #expect(any.yaml.contains("pool: 10.0.0.1"))
     }
 
-    @Test("passwords are asked for as before")
+    @Test("imports basic authentication")
     func passwords() throws {
         let own = try nginx(
             """
@@ -81,7 +81,7 @@ import Testing
         #expect(!listed.yaml.contains("403"))
     }
 
-    @Test("a service goes on being asked")
+    @Test("imports auth_request as forward_auth")
     func service() throws {
         let imported = try nginx(
             """
@@ -106,13 +106,13 @@ import Testing
         #expect(imported.configuration.pools[service.pool].backends[0].name == "127.0.0.1:4180")
     }
 
-    @Test("a refused prefix stays refused within a segment")
+    @Test("a denied prefix also matches mid-segment")
     func prefixes() throws {
         let imported = try nginx("server { location /admin { deny all; } location / { proxy_pass http://10.0.0.1; } }")
         #expect(imported.yaml.contains("- match: {path_regex: \"/admin.*\"}\n        respond: {status: 403}"))
     }
 
-    @Test("a rule of HAProxy's with an unknown condition refuses whomever it might be for")
+    @Test("an HAProxy deny rule with an unknown condition denies every request it might match")
     func unknownCondition() throws {
         let imported = try haproxy(
             """
@@ -134,7 +134,7 @@ import Testing
         #expect(imported.outcome.remarks.filter { $0.kind == .refused }.count == 2)
     }
 
-    @Test("filters of Envoy's that guard the routes close them")
+    @Test("unsupported Envoy access filters deny all requests")
     func filters() throws {
         let imported = try Imported(
             """
@@ -152,7 +152,7 @@ import Testing
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}"), "\(imported.yaml)")
     }
 
-    @Test("lists of revoked certificates go with the authorities")
+    @Test("imports CRLs together with the CA")
     func revokedCertificates() throws {
         let files = ["/a.pem": "", "/a.key": "", "/ca.pem": "", "/gone.pem": ""]
         let imported = [
@@ -182,7 +182,7 @@ import Testing
         }
     }
 
-    @Test("clients that had to show a certificate get in nowhere while its authority is missing")
+    @Test("denies all clients if the client CA file is missing")
     func clientCertificates() throws {
         let files = ["/a.pem": "", "/a.key": ""]
         let imported = try nginx(
@@ -194,7 +194,7 @@ import Testing
         #expect(imported.yaml.contains("routes:\n      \(CertificateTests.refusal)"), "\(imported.yaml)")
     }
 
-    @Test("a listener whose guard cannot be used lets nobody in")
+    @Test("a listener with invalid authentication settings denies all requests")
     func lostGuard() throws {
         let provider = "{p: {remote_jwks: {http_uri: {uri: \"keys of ours\"}}}}"
         let rules = "[{match: {prefix: /}, requires: {provider_name: p}}]"

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Import
 
-@Suite("What other programs say of answers") struct AnswerTests {
+@Suite("Imported response settings") struct AnswerTests {
     private static let pages = ["/srv/404.html": "", "/srv/50x.html": "", "/errors/app/sorry.json": ""]
 
-    @Test("pages of nginx are found by their locations, and stand once where all routes have them")
+    @Test("resolves nginx error pages by location and hoists shared ones")
     func pagesOfNginx() throws {
         let imported = try nginx(
             """
@@ -32,7 +32,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("a page of another folder is found, a missing one is named, and what is no file is told")
+    @Test("finds error pages under another root, and reports missing and non-file pages")
     func otherPages() throws {
         let imported = try nginx(
             """
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test(
-        "compression of nginx",
+        "imports nginx compression",
         arguments: [
             ("gzip on;", "compression: true"), ("gzip off;", nil), ("gzip_types text/css;", nil),
             ("gzip on; gzip_types text/css application/json image/svg+xml; gzip_vary on;", "compression: true"),
@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(
-        "redirects and cookies of nginx",
+        "imports nginx redirect and cookie rewriting",
         arguments: [
             ("proxy_redirect default;", nil, nil), ("proxy_redirect off; proxy_set_header Host $host;", nil, nil),
             // Backends see the host of proxy_pass then.
@@ -95,7 +95,7 @@ import Testing
         #expect(imported.remarks == [remark].compactMap(\.self))
     }
 
-    @Test("pages and compression of HAProxy, by frontend and by backend")
+    @Test("imports HAProxy error pages and compression per frontend and backend")
     func haproxyAnswers() throws {
         let imported = try haproxy(
             """

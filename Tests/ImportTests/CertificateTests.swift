@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-/// Sites that share an address, and have certificates of their own.
+/// Virtual hosts that share an address but have separate certificates.
 @Suite("Certificates of several sites") struct CertificateTests {
     private func sites(_ one: String, _ other: String) throws -> Imported {
         let servers = [("a", one), ("b", other)].map { name, text in
@@ -18,7 +18,7 @@ import Testing
     private static let required = "ssl_client_certificate /ca.pem; ssl_verify_client on;"
 
     @Test(
-        "a site that requires a certificate does so beside one that does not",
+        "a server still requires a client certificate next to one that does not",
         arguments: ["", "ssl_client_certificate /ca.pem; ssl_verify_client optional;"]
     )
     func requiredByOne(other: String) throws {
@@ -28,7 +28,7 @@ import Testing
         #expect(yaml.contains("routes:\n      \(refusal)"), "\(yaml)")
     }
 
-    @Test("the clients of one authority do not get into the site of another")
+    @Test("a certificate from one server's CA is not accepted by another server")
     func twoAuthorities() throws {
         let imported = try sites(Self.required, Self.required.replacing("/ca.pem", with: "/other.pem"))
         #expect(
@@ -38,7 +38,7 @@ import Testing
         #expect(imported.remarks == ["2 refused ssl_verify_client on"])
     }
 
-    @Test("a certificate that is missing is named though the listener has another")
+    @Test("reports a missing certificate even if the listener has another")
     func oneMissing() throws {
         let imported = try sites("", "ssl_certificate /gone.pem; ssl_certificate_key /gone.key;")
         #expect(imported.remarks == ["1 absent /gone.pem", "1 absent /gone.key"])
@@ -48,17 +48,17 @@ import Testing
     static let refusal = "- match: {client: [0.0.0.0/0, \"::/0\", unix]}\n        respond: {status: 503}"
 
     @Test(
-        "a site without a certificate that can be used is not served in plain text",
+        "a site without a usable certificate is not served in plaintext",
         arguments: ["ssl_certificate /gone.pem;", "ssl_certificate $ssl_server_name.pem;", ""]
     )
     func noneThere(certificate: String) throws {
         let imported = try nginx("server { listen 443 ssl; \(certificate) location / { proxy_pass http://10.0.0.1; } }")
         #expect(imported.yaml.contains("routes:\n      \(Self.refusal)"), "\(imported.yaml)")
         #expect(imported.configuration.listeners[0].routes.count == 2)
-        #expect(imported.outcome.remarks.lines.contains { $0.contains("https answers 503 to all requests") })
+        #expect(imported.outcome.remarks.lines.contains { $0.contains("https returns 503 for all requests") })
     }
 
-    @Test("connections are not passed on in plain text where their certificate is missing")
+    @Test("a TCP listener with a missing certificate does not proxy plaintext")
     func connections() throws {
         let imported = [
             try haproxy("listen db\n mode tcp\n bind :5433 ssl crt /gone.pem\n server a 10.0.0.1:5432"),
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test("a bind keeps its authority for clients and its protocols, and names what else it asks of handshakes")
+    @Test("imports the client CA and ALPN of a bind and reports other TLS options")
     func optionsOfBind() throws {
         let imported = try haproxy(
             "listen db\n mode tcp\n bind :81 ssl crt /a.pem verify required ca-verify-file /ca.pem alpn h2,http/1.1\n"
@@ -103,7 +103,7 @@ import Testing
     }
 
     @Test(
-        "no chain of Envoy takes more certificates than it did",
+        "an Envoy filter chain accepts no additional client certificates",
         arguments: [
             ("", "", "{host: a.example, maps: {client-verify: NONE}}"),
             ("", "trusted_ca: {filename: /other.pem}", "{host: a.example}"),

@@ -3,17 +3,19 @@ import Testing
 
 @testable import Import
 
-/// "Nothing to do" is a claim: `check-import.sh` proves it, by running the files `*-unneeded*` beside the original programs.
-@Suite("Claims that there is nothing to do") struct ClaimTests {
+/// Checks that every directive marked "nothing to do" appears in a `*-unneeded*` file.
+///
+/// `check-import.sh` runs those files against the original programs.
+@Suite("Coverage of unneeded directives") struct ClaimTests {
     private static func text(of name: String) throws -> String {
         let root = (0..<3).reduce(URL(filePath: #filePath)) { url, _ in url.deletingLastPathComponent() }
         let text = try String(contentsOf: root.appending(path: "Integration/support/import/\(name)"), encoding: .utf8)
         return text.replacing("@work@", with: "/work").replacing(#/@[\w-]+@/#, with: "81")
     }
 
-    /// Expects each entry that may claim so to claim it of a directive that is run.
+    /// Expects a tested directive for each rule that can be `unneeded`.
     ///
-    /// `claimless`: Entries that depend on their words, and make no such claim for any.
+    /// `neverUnneeded`: Argument-dependent rules that never resolve to `unneeded`.
     private func expectProof(
         of entries: [String: Rule],
         families: [(String, Rule)] = [],
@@ -42,7 +44,7 @@ import Testing
         }
     }
 
-    @Test("those for nginx are proved")
+    @Test("covers all unneeded nginx directives")
     func ofNginx() throws {
         let all = try NginxParser.directives(of: Self.text(of: "nginx-unneeded.conf"), file: "").flatMap {
             [$0] + $0.flat
@@ -60,7 +62,7 @@ import Testing
         )
     }
 
-    @Test("those for HAProxy are proved")
+    @Test("covers all unneeded HAProxy keywords")
     func ofHAProxy() throws {
         let lines = try ["", "-daemon", "-process"].flatMap { name in
             try HAProxySection.sections(of: Self.text(of: "haproxy-unneeded\(name).cfg"), file: "").flatMap(\.lines)
@@ -77,11 +79,11 @@ import Testing
         }
     }
 
-    @Test("those for Envoy are proved")
+    @Test("covers all unneeded Envoy fields")
     func ofEnvoy() throws {
         let all = try ["", "-watchdog"].map { try Imported(Self.text(of: "envoy-unneeded\($0).yaml"), "envoy.yaml") }
         #expect(all.flatMap(\.remarks) == [])
-        // A remark has the name of a field without its message, and that of a filter with its beginning.
+        // Remarks name a field without its message, but a filter with its full prefix.
         func name(_ text: String) -> String { String(text.split(separator: ".").last ?? "") }
         let claims = EnvoyTable.different.merging(EnvoyTable.filters) { first, _ in first }.compactMap { key, rule in
             switch rule {

@@ -3,8 +3,8 @@ import Testing
 @testable import ApusConfiguration
 @testable import Import
 
-@Suite("Limits on what each client has at a time") struct ClientLimitTests {
-    @Test("limit_conn of nginx, for requests and for streams")
+@Suite("Per-client concurrency limits") struct ClientLimitTests {
+    @Test("imports nginx limit_conn for HTTP and streams")
     func nginxLimits() throws {
         let imported = try nginx(
             """
@@ -37,7 +37,7 @@ import Testing
         #expect(listeners.dropFirst().map { $0.clientLimit?.connections } == [3, 3])
     }
 
-    @Test("rules of HAProxy that reject clients with many connections, and spare some")
+    @Test("imports HAProxy connection limits and their exemptions")
     func haproxyRules() throws {
         let imported = try haproxy(
             """

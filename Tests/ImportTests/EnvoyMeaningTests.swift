@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-/// Fields of Envoy that mean the same in what is made of them.
-@Suite("Meaning of Envoy's fields") struct EnvoyMeaningTests {
+/// Imported Envoy settings keep their behavior.
+@Suite("Envoy semantics") struct EnvoyMeaningTests {
     private static let files = ["/a.pem": "", "/a.key": "", "/ca.pem": ""]
 
     /// Imports one listener; each part is written in one line.
@@ -55,7 +55,7 @@ import Testing
     }
 
     @Test(
-        "a rule for tokens without a counterpart refuses its requests, and no others",
+        "an unsupported JWT requirement denies only its own requests",
         arguments: [
             ("requires: {requires_all: {requirements: [{provider_name: p}]}}", "issuer: a"),
             ("requires: {allow_missing: {}}", "issuer: a"), ("requirement_name: gone", "issuer: a"),
@@ -72,7 +72,7 @@ import Testing
         #expect(imported.outcome.remarks.first?.kind == .refused)
     }
 
-    @Test("no client can write the field for the contents of a token")
+    @Test("clients cannot spoof the JWT payload header")
     func payload() throws {
         let yaml = try tokens("requires: {provider_name: p}", provider: "forward_payload_header: x-token").yaml
         let routes = yaml.split(separator: "\n      - ").filter { $0.contains("pool: a") }
@@ -80,7 +80,7 @@ import Testing
     }
 
     @Test(
-        "an expression becomes origins where these take no others",
+        "expands an origin regex only if that allows no additional origins",
         arguments: [
             (
                 #"https?://a\.example(:\d+)?"#,
@@ -95,7 +95,7 @@ import Testing
         #expect(OriginExpression.origins(of: expression).joined(separator: " ") == origins)
     }
 
-    @Test("a policy for other origins counts only with its filter, and origins that are left out are named")
+    @Test("a CORS policy needs the CORS filter, and dropped origins are reported")
     func policy() throws {
         let host = "domains: ['*'], cors: {allow_origin_string_match: [{suffix: .a.example}, {contains: b}]}"
         #expect(try !imported(host: host).yaml.contains("cors"))
@@ -104,7 +104,7 @@ import Testing
         #expect(imported.remarks.map { $0.hasSuffix("missing cors") } == [true])
     }
 
-    @Test("name servers are carried over")
+    @Test("imports DNS servers")
     func nameServers() throws {
         let servers = "dns_resolvers: [{socket_address: {address: 10.0.0.53, port_value: 53}}]"
         let yaml = try imported(cluster: "name: a\n    dns_refresh_rate: 2s\n    \(servers)").yaml
@@ -112,7 +112,7 @@ import Testing
     }
 
     @Test(
-        "a listener that had no port of TCP gets none",
+        "skips UDP and unbound listeners",
         arguments: [("", "bind_to_port: false", "bind_to_port"), (", protocol: UDP", "name: a", "listener for UDP")]
     )
     func unbound(socket: String, field: String, named: String) throws {
@@ -122,7 +122,7 @@ import Testing
         #expect(imported.remarks == ["1 missing \(named)"])
     }
 
-    @Test("TLS that some clients needed and a PROXY header are still asked for")
+    @Test("keeps require_tls and the PROXY protocol")
     func demands() throws {
         let yaml = try imported(host: "domains: ['*'], require_tls: EXTERNAL_ONLY", chain: "use_proxy_proto: true").yaml
         #expect(yaml.contains("redirect: {scheme: https}") && yaml.contains("accept_proxy"), "\(yaml)")
@@ -135,7 +135,7 @@ import Testing
         return "[{name: envoy.filters.http.ext_authz, typed_config: {http_service: \(http)}}]"
     }
 
-    @Test("a service that is known goes on being asked, but for hosts that had it switched off")
+    @Test("imports a known ext_authz service, except on hosts that disable it")
     func services() throws {
         let filters = Self.service("/api/authz/ext-authz/")
         let guarded = try imported(filters: filters)
@@ -152,7 +152,7 @@ import Testing
     }
 
     @Test(
-        "what cannot be asked in the same way refuses everybody",
+        "unsupported authentication denies all requests",
         arguments: [
             service("/check"), "[{name: ext_authz, typed_config: {grpc_service: {}}}]",
             "[{name: envoy.filters.http.basic_auth, typed_config: {users: {inline_string: \"${USERS}\"}}}]",
@@ -164,14 +164,14 @@ import Testing
         #expect(imported.outcome.remarks.contains { $0.kind == .refused })
     }
 
-    @Test("where clients had to prove two things, nobody gets in")
+    @Test("two authentication filters deny all requests")
     func guards() throws {
         let password = "{name: basic_auth, typed_config: {users: {filename: /users}}}"
         let imported = try imported(filters: "[\(password), \(Self.service("/api/authz/ext-authz").dropFirst())")
         #expect(imported.yaml.contains("respond: {status: 403}"), "\(imported.yaml)")
     }
 
-    @Test("certificates and authorities may be secrets with names")
+    @Test("resolves certificates and CAs from named secrets")
     func secrets() throws {
         let common =
             "tls_certificate_sds_secret_configs: [{name: own}], validation_context_sds_secret_config: {name: clients}"
@@ -201,20 +201,20 @@ import Testing
         #expect(imported.yaml.contains("410") == (written != nil), "\(imported.yaml)")
     }
 
-    @Test("what is said of one share alone is named")
+    @Test("reports settings of individual weighted clusters")
     func shares() throws {
         let shares = "[{name: a, weight: 1}, {name: auth, weight: 1, request_headers_to_remove: [x-a]}]"
         let imported = try imported(routes: "[{match: {prefix: /}, route: {weighted_clusters: {clusters: \(shares)}}}]")
         #expect(imported.remarks.map { $0.hasSuffix("missing request_headers_to_remove") } == [true])
     }
 
-    @Test("a domain with any port is its host")
+    @Test("a domain with a wildcard port becomes a host match")
     func domains() throws {
         let imported = try imported(host: #"domains: [a.example, "a.example:*"]"#)
         #expect(imported.yaml.contains("host: a.example"), "\(imported.yaml)")
     }
 
-    @Test("fields that are added where they are absent leave the others alone")
+    @Test("ADD_IF_ABSENT keeps existing headers")
     func fields() throws {
         let added = "[{header: {key: x-a, value: b}, append_action: ADD_IF_ABSENT}]"
         let fields = "request_headers_to_add: \(added), response_headers_to_add: \(added)"
@@ -236,14 +236,14 @@ import Testing
         #expect(other.configuration.pools.first { $0.name == "a" }?.panicThreshold == 70, "\(other.yaml)")
     }
 
-    @Test("a filter that keeps connections out closes its listener")
+    @Test("a network RBAC filter denies all requests")
     func guardedConnections() throws {
         let imported = try imported(network: "{name: envoy.filters.network.rbac}")
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}\n"), "\(imported.yaml)")
         #expect(imported.remarks.map { $0.hasSuffix("refused envoy.filters.network.rbac") } == [true])
     }
 
-    @Test("the host's fields replace the route's, unless Envoy is told otherwise", arguments: [false, true])
+    @Test("virtual host headers override route headers by default", arguments: [false, true])
     func orderOfFields(isInnerLast: Bool) throws {
         func field(_ value: String) -> String {
             "request_headers_to_add: [{header: {key: x-a, value: \(value)}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}]"
@@ -257,7 +257,7 @@ import Testing
         #expect(yaml.contains("remove: x-b"), "\(yaml)")
     }
 
-    @Test("fields with nothing to do change nothing in what is made, and others are named")
+    @Test("unneeded fields do not affect the output, and others are reported")
     func unneededFields() throws {
         let names = EnvoyTable.unneeded.subtracting(["server_header_transformation"]).sorted()
         let plain = try imported(manager: names.map { "\($0): 7" }.joined(separator: "\n          "))
@@ -268,13 +268,13 @@ import Testing
         }
     }
 
-    @Test("what a host says to a filter is named")
+    @Test("reports per-filter configuration on a virtual host")
     func filtersOfHost() throws {
         let imported = try imported(host: "domains: ['*'], typed_per_filter_config: {local_ratelimit: {a: b}}")
         #expect(imported.remarks.map { $0.hasSuffix("missing local_ratelimit") } == [true])
     }
 
-    @Test("an expression without ^ replaces a part in the middle of a path")
+    @Test("an unanchored regex rewrites the middle of a path")
     func rewriteInside() throws {
         let rewrite = #"{pattern: {regex: "/v([0-9])/"}, substitution: '/\1/'}"#
         let imported = try imported(routes: "[{match: {prefix: /}, route: {cluster: a, regex_rewrite: \(rewrite)}}]")
@@ -282,7 +282,7 @@ import Testing
         #expect(imported.remarks.map { $0.hasSuffix("changed regex_rewrite") } == [true])
     }
 
-    @Test("a prefix that is replaced letter by letter takes all paths that begin so")
+    @Test("a rewritten string prefix also matches mid-segment")
     func replacedPrefix() throws {
         let yaml = try imported(routes: "[{match: {prefix: /a}, route: {cluster: a, prefix_rewrite: /}}]").yaml
         #expect(yaml.contains("- match: {path_regex: \"/a(.*)\"}"), "\(yaml)")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-@Suite("Files of Envoy") struct EnvoyTests {
+@Suite("Envoy import") struct EnvoyTests {
     private static let listener = """
         - name: web
           address: {socket_address: {address: 0.0.0.0, port_value: 8080}}
@@ -45,7 +45,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("a split, what happens on the way, and JSON")
+    @Test("imports weighted clusters and route actions from JSON")
     func actions() throws {
         let imported = try imported(
             """
@@ -63,7 +63,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("a cluster whose backends a management server knows is answered 501")
+    @Test("a route to an EDS cluster returns 501")
     func dynamicClusters() throws {
         let imported = try imported(
             "[{match: {prefix: /}, route: {cluster: b}}]",
@@ -76,7 +76,7 @@ import Testing
         #expect(imported.remarks.map { $0.split(separator: " ").last } == ["b", "eds_cluster_config"])
     }
 
-    @Test("passwords, tokens and what other origins may do are carried over")
+    @Test("imports basic authentication, JWT and CORS")
     func access() throws {
         let filters = """
             [{name: cors}, {name: envoy.filters.http.basic_auth, typed_config: {users: {inline_string: "bob:{SHA}2kuSN7rMzfGcB2DKt67EqDWQELA="}}}]
@@ -102,7 +102,7 @@ import Testing
     private static let verified = "transport_socket: {typed_config: {common_tls_context: {validation_context: CHECKS}}}"
 
     @Test(
-        "fields within the parts of a cluster are named",
+        "reports unsupported nested cluster fields",
         arguments: [
             ("health_checks: [{http_health_check: {path: /, receive: []}}]", "receive"),
             ("outlier_detection: {success_rate_minimum_hosts: 3}", "success_rate_minimum_hosts"),

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Import
 
-/// Snippets as introductions to load balancing have them.
+/// Partial configurations, as found in tutorials.
 @Suite("Fragments") struct FragmentTests {
-    @Test("an upstream alone is a pool, behind a listener that says that it is a placeholder")
+    @Test("a lone upstream becomes a pool with a placeholder listener")
     func upstream() throws {
         let text =
             "upstream api_servers {\n    ip_hash; # Route by client IP\n    server backend1:8000;\n    server backend2:8000;\n    keepalive 32;\n}\n"
@@ -25,7 +25,7 @@ import Testing
                     keepalive: 32
                 """
         )
-        #expect(imported.outcome.text.contains("# PLACEHOLDER: the files do not say where clients come in"))
+        #expect(imported.outcome.text.contains("# PLACEHOLDER: the source has no listen address"))
         #expect(imported.remarks == [])
     }
 
@@ -36,7 +36,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("a health check of Envoy's alone is one of a pool whose backends are placeholders")
+    @Test("a lone Envoy health check gets a pool with placeholder backends")
     func healthCheck() throws {
         let text = """
             # Envoy health check
@@ -60,11 +60,11 @@ import Testing
             """
         let imported = try Imported(text, "snippet.txt")
         #expect(imported.yaml.contains(check), "\(imported.yaml)")
-        #expect(imported.outcome.text.contains("# PLACEHOLDER: the files name no backends"))
+        #expect(imported.outcome.text.contains("# PLACEHOLDER: the source has no backends"))
         #expect(imported.remarks == [])
     }
 
-    @Test("a server without a port of its own listens where nginx would")
+    @Test("a server without listen uses nginx's default port")
     func server() throws {
         let imported = try Imported("server { location / { proxy_pass http://127.0.0.1:3000; } }", "site.conf")
         #expect(imported.configuration.listeners.map(\.address) == [.ip("0.0.0.0", port: 80)])

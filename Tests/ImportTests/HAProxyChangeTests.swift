@@ -3,10 +3,10 @@ import Testing
 
 @testable import Import
 
-/// Rules after which backends and clients see the same.
-@Suite("Changes of HAProxy") struct HAProxyChangeTests {
+/// Imported header, path and redirect rules keep their behavior.
+@Suite("HAProxy rewrites") struct HAProxyChangeTests {
     @Test(
-        "old rules that rewrite a request's first line",
+        "imports legacy request-line rewrites",
         arguments: [
             ("reqrep ^([^\\ :]*)\\ /in/(.*) \\1\\ /\\2", "rewrite: {path_prefix: /}"),
             ("reqirep ^([^\\ ]*)\\ /in/(.*) \\1\\ /out/\\2", "rewrite: {path_prefix: /out}"),
@@ -20,7 +20,7 @@ import Testing
     }
 
     @Test(
-        "no backend gets a path that was rewritten for it by a rule without a counterpart",
+        "requests with an unsupported path rewrite reach no backend",
         arguments: [
             "reqrep ^GET\\ (.*) GET\\ /in\\1", "http-request set-path /%[rand(7)]",
             "http-request replace-path /a/(.*) /\\1 if { lua.is_new -m bool }",
@@ -39,7 +39,7 @@ import Testing
         #expect(try site("", backend: "reqrep ^Via:.* Via:x\n    server a 10.0.0.1:80").yaml.contains("pool: app"))
     }
 
-    @Test("many rules for paths leave none of the old ones to a backend")
+    @Test("too many path rewrites do not expose the original paths")
     func manyRewrites() throws {
         let rules = (1...4).map { "http-request replace-path /\($0)/(.*) /\\1" }.joined(separator: "\n    ")
         let imported = try site("", backend: "\(rules)\n    server a 10.0.0.1:80")
@@ -48,14 +48,14 @@ import Testing
         #expect(imported.yaml.matches(of: /status: 501/).count == 4)
     }
 
-    @Test("the work for many rules for paths does not double with each", .timeLimit(.minutes(5)))
+    @Test("many path rewrites do not take exponential time", .timeLimit(.minutes(5)))
     func veryManyRewrites() throws {
         let rules = (1...40).map { "http-request replace-path /\($0)/(.*) /\\1" }.joined(separator: "\n    ")
         let imported = try site("\(rules)\n    use_backend other if { path /x }")
         #expect(imported.yaml.matches(of: /status: 501/).count == 40, "\(imported.yaml)")
     }
 
-    @Test("fields that the node writes have one value, and stay where a client's own are taken away")
+    @Test("automatic headers have one value and survive del-header")
     func ownFields() throws {
         let added = try site("http-request add-header X-Forwarded-Proto https")
         #expect(added.yaml.contains("request_headers: {set: {X-Forwarded-Proto: https}}"), "\(added.yaml)")
@@ -66,7 +66,7 @@ import Testing
     }
 
     @Test(
-        "redirects lead where they did",
+        "redirects keep their targets",
         arguments: [
             ("location /new", "respond: {status: 302, headers: {location: /new}}"),
             ("code 301 location https://b.example%[url]", "redirect: {scheme: https, host: b.example}"),
@@ -90,7 +90,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("a redirect sets its cookie, and the old ones come after all other rules")
+    @Test("a redirect sets its cookie, and legacy redirects run last")
     func oldRedirects() throws {
         let imported = try site(
             "redirect location /new set-cookie SEEN=1 if { path_beg /in/ }\n    http-request deny if { path /in/x }"
@@ -101,7 +101,7 @@ import Testing
     }
 
     @Test(
-        "parts of a value",
+        "imports the field and word converters",
         arguments: [
             ("req.cook(sid),field(1,:)", #"^(?:[^:]*:){0}([^:]*)"#), ("path,field(-1,/)", #"([^/]*)$"#),
             ("path,word(2,/)", #"^/*(?:[^/]+/+){1}([^/]+)"#),
@@ -115,7 +115,7 @@ import Testing
         #expect(entries.map(\.key) == [expression])
     }
 
-    @Test("passwords are asked for however many rules there are")
+    @Test("authentication is kept regardless of the number of rules")
     func manyRules() throws {
         let fields = (1...5).map { "http-request set-header X-\($0) a if { path_beg /\($0)/ }" }.joined(
             separator: "\n    "

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Import
 
-/// Conditions that hold for the same requests and connections.
-@Suite("Conditions of HAProxy") struct HAProxyConditionTests {
+/// Imported conditions match the same requests and connections.
+@Suite("HAProxy conditions") struct HAProxyConditionTests {
     @Test(
-        "a Host field is compared with its port where that is named",
+        "matches the Host header's port if the ACL has one",
         arguments: [
             ("hdr(host) -i a.example:8080", #"headers: {host: {regex: '(?i)a\.example:8080'}}"#),
             ("hdr(host) -i a.example a.example:8080", "host: a.example"),
@@ -22,22 +22,22 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("what hosts and prefixes match besides is told")
+    @Test("notes differences in host and prefix matching")
     func differences() throws {
         let imported = try site(
             "http-request deny unless { hdr(host) a.example }\n    use_backend other if { path_beg /in/ }"
         )
         #expect(imported.yaml.contains("host: a.example"), "\(imported.yaml)")
         let comments = imported.outcome.text.replacing("\n#  ", with: "")
-        #expect(comments.contains("/in takes /in and /in/x, and not /inx."))
+        #expect(comments.contains("/in matches /in and /in/x, but not /inx."))
         #expect(
             comments.contains(
-                "A host matches with any port behind it; to HAProxy a Host field with a port is another one."
+                "A host matches with any port; HAProxy treats a Host header with a port as a different host."
             )
         )
     }
 
-    @Test("connections go by expressions that stand for names")
+    @Test("converts simple SNI regexes to hostnames")
     func streams() throws {
         let imported = try haproxy(
             """
@@ -58,14 +58,14 @@ import Testing
         #expect(imported.yaml.contains(#"sni: [a.example, "*.a.example"]"#))
     }
 
-    @Test("conditions on the environment that is not known here stay closed")
+    @Test("a condition on an unset environment variable returns 501")
     func environment() throws {
         let imported = try site("use_backend other if { path_beg \"$PREFIX\" }")
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 501}"), "\(imported.yaml)")
         #expect(imported.remarks.contains { $0.contains("missing $PREFIX") })
     }
 
-    @Test("WebSockets pass where each of their fields has to be there once")
+    @Test("hdr_cnt on WebSocket headers becomes a presence test")
     func webSockets() throws {
         let imported = try site("http-request deny if ! { hdr_cnt(Sec-WebSocket-Key) eq 1 } { path_beg /ws/ }")
         #expect(imported.yaml.contains("headers: {sec-websocket-key: {present: false}}"), "\(imported.yaml)")
@@ -84,7 +84,7 @@ import Testing
         #expect(long.yaml.contains(#"match: {path_regex: ".{61,}"}"#), "\(long.yaml)")
     }
 
-    @Test("a backend's name may be made of the request")
+    @Test("a backend name may be computed from the request")
     func names() throws {
         let imported = try site("use_backend %[path,field(2,/)]")
         #expect(imported.yaml.contains(#"pool: "${map:path-2}""#), "\(imported.yaml)")

@@ -3,18 +3,18 @@ import Testing
 
 @testable import Import
 
-/// Which rules of HAProxy a request meets, and in which order.
+/// The order in which HAProxy rules apply to a request.
 @Suite("Order of HAProxy's rules") struct HAProxyOrderTests {
     private static let server = "server a 10.0.0.1:80"
 
-    @Test("METH_GET holds for HEAD, too")
+    @Test("METH_GET also matches HEAD")
     func head() throws {
         let yaml = try site("http-request deny if METH_GET").yaml
         #expect(yaml.contains("- match: {methods: [GET, HEAD]}\n        respond: {status: 403}"), "\(yaml)")
     }
 
     @Test(
-        "no server gets the requests for a backend's statistics, and all others go on",
+        "only stats page requests are kept from the servers",
         arguments: [
             ("/stats", "{path_regex: \"/stats.*\"}"), ("/?stats", "{path: /, query: {stats: {present: true}}}"),
         ]
@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test(
-        "a backend changes a request's fields after its frontend",
+        "backend header rules run after frontend rules",
         arguments: [
             ("set-header X-A front", "set-header x-a back", "request_headers: {set: {x-a: back}}"),
             ("del-header X-A", "set-header X-A back", "request_headers: {set: {X-A: back}}"),
@@ -42,7 +42,7 @@ import Testing
         #expect(yaml.contains(wanted), "\(yaml)")
     }
 
-    @Test("the realm is the section's name where a rule names none")
+    @Test("the realm defaults to the section name")
     func realm() throws {
         let rule = "http-request auth unless { http_auth(team) }"
         let yaml = try site(rule, backend: "\(Self.server)\nuserlist team\nuser a insecure-password b").yaml
@@ -64,14 +64,14 @@ import Testing
         #expect(yaml.contains(wanted), "\(yaml)")
     }
 
-    @Test("each setting of the statistics switches their page on")
+    @Test("any stats setting enables the stats page")
     func statisticsBySetting() throws {
         let yaml = try site("", backend: "stats auth a:b\n\(Self.server)").yaml
         #expect(yaml.contains("- match: {path_regex: \"/haproxy.*\"}\n        respond: {status: 501}"), "\(yaml)")
     }
 
     @Test(
-        "a variable that is changed again is not taken for its first value",
+        "a reassigned variable is not inlined",
         arguments: ["unset-var(txn.a)", "set-var-fmt(txn.a) b"]
     )
     func changedVariable(rule: String) throws {
@@ -81,7 +81,7 @@ import Testing
         #expect(imported.remarks.contains { $0.contains("unserved use_backend") }, "\(imported.remarks)")
     }
 
-    @Test("later conditions look at the path with its new beginning")
+    @Test("later conditions see the rewritten prefix")
     func newBeginning() throws {
         let yaml = try site(
             "http-request replace-path /api/(.*) /\\1\nuse_backend other if { path_beg /users/ }",
@@ -92,7 +92,7 @@ import Testing
         #expect(yaml.contains(users), "\(yaml)")
     }
 
-    @Test("requests get 501 where nobody can say what later conditions see of their path")
+    @Test("returns 501 if conditions after a rewrite cannot be translated")
     func unknownPath() throws {
         let imported = try site(
             "http-request replace-path ^/v[0-9]+/(.*) /\\1",
@@ -103,7 +103,7 @@ import Testing
     }
 
     @Test(
-        "two changes of a path become one",
+        "combines two path rewrites",
         arguments: [
             ("replace-path /b/(.*) /c/\\1", "{path_prefix: /a}\n        rewrite: {path_prefix: /c}"),
             ("replace-path /b/x/(.*) /\\1", "{path_prefix: /a/x}\n        rewrite: {path_prefix: /}"),
@@ -122,7 +122,7 @@ import Testing
         }
     }
 
-    @Test("changes of a path that cannot be joined are named")
+    @Test("reports path rewrites that cannot be combined")
     func otherChange() throws {
         let imported = try site(
             "http-request replace-path /a/(.*) /b/\\1\nhttp-request replace-path ^/b/([0-9]+)/(.*) /\\2/\\1"
@@ -131,7 +131,7 @@ import Testing
     }
 
     @Test(
-        "no later route gets the requests of a condition that Apus refuses",
+        "requests for an invalid condition do not fall through",
         arguments: [("use_backend other", 501), ("http-request deny", 403)]
     )
     func refusedCondition(rule: String, status: Int) throws {

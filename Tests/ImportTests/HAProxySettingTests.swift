@@ -3,9 +3,9 @@ import Testing
 
 @testable import Import
 
-/// Limits, times and answers that are as before.
-@Suite("Settings of HAProxy") struct HAProxySettingTests {
-    @Test("a time that is missing has the one that HAProxy takes in its place")
+/// Imported limits, timeouts and responses keep their behavior.
+@Suite("HAProxy settings") struct HAProxySettingTests {
+    @Test("an unset timeout uses HAProxy's fallback")
     func times() throws {
         let imported = try site(
             "timeout http-keep-alive 9s\n    timeout client 15min",
@@ -21,7 +21,7 @@ import Testing
         #expect(others.configuration.pools[0].timeouts.connect == .seconds(120))
     }
 
-    @Test("more attempts than there may be are told", arguments: [(2, 3, false), (4, 5, false), (5, 5, true)])
+    @Test("reports retries above the maximum", arguments: [(2, 3, false), (4, 5, false), (5, 5, true)])
     func attempts(retries: Int, written: Int, isTold: Bool) throws {
         let imported = try site("", backend: "retries \(retries)\n    server a 10.0.0.1:80")
         #expect(imported.configuration.pools.first?.retries?.attempts == written, "\(imported.yaml)")
@@ -31,7 +31,7 @@ import Testing
         #expect(other.remarks == (isTold ? ["1 changed proxy_next_upstream_tries \(retries + 1)"] : []))
     }
 
-    @Test("a page in the place of an error is an answer")
+    @Test("an errorfile with another status becomes a static response")
     func pages() throws {
         let page = "HTTP/1.0 200 OK\r\nCache-Control: no-cache\r\nContent-Type: text/plain\r\n\r\nUser-agent: *\n"
         let imported = try haproxy(
@@ -54,21 +54,21 @@ import Testing
         #expect(answer.status == 200 && imported.yaml.contains(#"body: "User-agent: *\n""#), "\(imported.yaml)")
     }
 
-    @Test("an address at which Apus cannot listen is named")
+    @Test("reports an unsupported bind address")
     func addresses() throws {
         let imported = try site("bind abns@front")
         #expect(imported.remarks == ["4 missing bind abns@front"])
         #expect(imported.configuration.listeners.count == 1)
     }
 
-    @Test("connections that one client has for itself are not shared")
+    @Test("http-reuse never disables connection reuse")
     func connections() throws {
         let imported = try site("", backend: "http-reuse never\n    balance uri whole\n    server a 10.0.0.1:80")
         let pool = try #require(imported.configuration.pools.first)
         #expect(pool.keepalive == 0 && pool.hashKey == .template("${path}?${query}"), "\(imported.yaml)")
     }
 
-    @Test("of two limits the stricter one stays")
+    @Test("keeps the stricter of two rate limits")
     func limits() throws {
         let rules = [20, 100].map { "http-request deny deny_status 429 if { src_http_req_rate gt \($0) }" }
         let imported = try site(
@@ -77,7 +77,7 @@ import Testing
         #expect(imported.yaml.contains("rate_limit: {requests: 20, per: 10s, key: client_ip}"), "\(imported.yaml)")
     }
 
-    @Test("whoever was turned away in another way still is")
+    @Test("other deny actions still deny")
     func refusals() throws {
         let said = try site(
             #"http-request deny deny_status 429 content-type text/plain string "too much" if { path /in }"#
@@ -91,7 +91,7 @@ import Testing
         #expect(unknown.remarks == ["4 missing tcp-request content lua.look"])
     }
 
-    @Test("what is said of TLS for all listeners and servers counts for each")
+    @Test("global TLS options apply to each listener and server")
     func globalTLS() throws {
         let imported = try haproxy(
             """
@@ -111,7 +111,7 @@ import Testing
         #expect(mixed.remarks == ["9 changed server b 10.0.0.3:80"])
     }
 
-    @Test("a cookie that conditions read has the value that they ask for")
+    @Test("keeps the value of a cookie that ACLs test")
     func marks() throws {
         let condition = "use_backend other if { cook(SITE) one }"
         let single = try site(condition, backend: "cookie SITE insert\n    server a 10.0.0.1:80 cookie one")
@@ -123,7 +123,7 @@ import Testing
         #expect(several.yaml.contains("sticky") && several.remarks == ["8 changed cookie SITE insert"])
     }
 
-    @Test("a port that backends are told is the listener's")
+    @Test("dst_port becomes the listener's port")
     func ports() throws {
         let rule = "http-request set-header X-Forwarded-Port %[dst_port]"
         #expect(try !site(rule).yaml.contains("X-Forwarded-Port"))

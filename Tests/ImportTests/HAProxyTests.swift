@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-@Suite("Files of HAProxy") struct HAProxyTests {
-    @Test("words in quotes, escapes, continued lines and named defaults are read")
+@Suite("HAProxy import") struct HAProxyTests {
+    @Test("parses quotes, escapes, line continuations and named defaults")
     func syntax() throws {
         let imported = try haproxy(
             """
@@ -36,7 +36,7 @@ import Testing
         #expect(imported.yaml.contains("timeouts: {connect: 2m, response: 90s, idle: 90s}"))
     }
 
-    @Test("files of patterns and maps are read")
+    @Test("reads pattern and map files")
     func files() throws {
         let others = [
             "/etc/haproxy/office.lst": "# office\n10.0.0.0/8\n",
@@ -65,7 +65,7 @@ import Testing
         #expect(map?.tables.map(\.source) == [.file("/etc/haproxy/hosts.map")])
     }
 
-    @Test("what holds unless something is so comes last, and an old redirect after the other rules")
+    @Test("unless rules come last, and legacy redirects follow other rules")
     func unless() throws {
         let imported = try haproxy(
             """
@@ -94,7 +94,7 @@ import Testing
         )
     }
 
-    @Test("connections go by the name that TLS clients ask for")
+    @Test("routes TCP connections by SNI")
     func streams() throws {
         let imported = try haproxy(
             """
@@ -126,7 +126,7 @@ import Testing
         #expect(imported.configuration.pools.first { $0.name == "db" }?.sendProxy == .v1)
     }
 
-    @Test("logs go on to their syslog server")
+    @Test("imports the syslog target")
     func logs() throws {
         let text =
             "global\n log 10.0.0.5 len 4096 local2 notice\ndefaults\n mode http\n log global\nlisten web\n bind :8080\n server a 10.0.0.1:80\n"

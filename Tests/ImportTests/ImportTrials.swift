@@ -4,8 +4,8 @@ import Testing
 
 @testable import Import
 
-/// Whatever the files say, what is made of them can be used, and nothing is left unsaid.
-@Suite("Import trials") struct ImportTrials {
+/// Any input must yield a valid configuration, with unsupported directives reported.
+@Suite("Import fuzz tests") struct ImportTrials {
     private static let nginxPieces = [
         "server {", "location / {", "location ~ \\.x$ {", "location /a {", "location = /b {", "}", "}", "}",
         "upstream u {", "server 10.0.0.1:80;",
@@ -40,7 +40,7 @@ import Testing
             return try #require(!error.lines.isEmpty)
         }
         try #require(outcome.errors == [], "\(text)\n\(outcome.text)")
-        // In quotes, and behind a line that goes on, it is a word of something else.
+        // Inside quotes or after a line continuation, the word is an argument, not a directive.
         let isDirective =
             product == .haproxy && text.contains("\n unheard_of") && !text.contains("\"") && !text.contains("\\\n")
         try #require(!isDirective || outcome.remarks.contains { $0.directive.hasPrefix("unheard_of") }, "\(text)")
@@ -49,7 +49,7 @@ import Testing
     @Test func filesOfNginxMakeWhatCanBeUsed() async throws {
         try await tryInputs(400) { maker in
             var text = maker.text(of: Self.nginxPieces, below: 24)
-            // Most are whole.
+            // Balance the braces of most inputs.
             let open = text.count { $0 == "{" } - text.count { $0 == "}" }
             if open > 0 { text += String(repeating: "}", count: open) }
             try attempt(text, .nginx)

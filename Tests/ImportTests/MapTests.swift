@@ -4,7 +4,7 @@ import Testing
 @testable import Import
 
 @Suite("Maps and keys") struct MapTests {
-    @Test("nginx's map and geo become maps where texts name them")
+    @Test("imports the nginx map and geo blocks that are referenced")
     func nginxMaps() throws {
         let imported = try nginx(
             """
@@ -41,7 +41,7 @@ import Testing
         #expect(imported.yaml.contains(#"X-Inside: "${map:inside}""#))
     }
 
-    @Test("a long map of nginx decides by itself")
+    @Test("a large nginx map is evaluated at run time")
     func longMap() throws {
         let entries = (0..<100).map { "agent-\($0) 1;" }.joined(separator: " ")
         let imported = try nginx(
@@ -56,7 +56,7 @@ import Testing
         #expect(imported.configuration.maps.first?.ignoresCase == true)
     }
 
-    @Test("keys of several values are carried over")
+    @Test("imports composite hash keys")
     func keys() throws {
         let imported = try nginx(
             """
@@ -86,7 +86,7 @@ import Testing
         #expect(other.configuration.pools.first { $0.name == "app" }?.hashKey == .template("${query:id}"))
     }
 
-    @Test("maps of HAProxy stand in texts and conditions")
+    @Test("imports HAProxy maps in templates and conditions")
     func haproxyMaps() throws {
         let others = [
             "/etc/haproxy/blocked.map": "192.0.2.0/24 spam\n", "/etc/haproxy/tenants.map": "/a/ one\n/b/ two\n",

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-/// What used to change its meaning without a word.
-@Suite("Meaning") struct MeaningTests {
+/// Regression tests for imports that silently changed behavior.
+@Suite("Import semantics") struct MeaningTests {
     private static let files = ["/users": "bob:{PLAIN}pw\n", "/a.pem": "", "/ca.pem": ""]
 
     private func web(_ rules: String, backend: String = "server a 10.0.0.1:80") -> String {
@@ -23,7 +23,7 @@ import Testing
         """
     }
 
-    @Test("a client's own word never stands in the place of a user's name")
+    @Test("clients cannot spoof the user name header")
     func users() throws {
         let imported = try nginx(
             """
@@ -48,7 +48,7 @@ import Testing
         #expect(imported.remarks.contains { $0.contains("X-Country") })
     }
 
-    @Test("a backend that got no fields of clients gets none")
+    @Test("proxy_pass_request_headers off removes all client headers")
     func withoutFields() throws {
         let imported = try nginx(
             "server { listen 81; location / { proxy_pass_request_headers off; proxy_set_header X-A b; proxy_pass http://10.0.0.1; } }"
@@ -58,7 +58,7 @@ import Testing
         #expect(changes.set.map(\.name) == ["X-A"])
     }
 
-    @Test("a backend without servers answers 503, and one that is not there 501")
+    @Test("a backend without servers returns 503, and an undefined one 501")
     func withoutServers() throws {
         let text = """
             frontend web
@@ -87,7 +87,7 @@ import Testing
         #expect(imported.yaml.contains("tls: {certificates: [/a.pem], strict_sni: true}"), "\(imported.yaml)")
     }
 
-    @Test("a prefix that a longer one stands for is replaced alone")
+    @Test("a narrower match still rewrites only the original prefix")
     func prefixes() throws {
         let imported = try haproxy(
             web(
@@ -101,7 +101,7 @@ import Testing
         )
     }
 
-    @Test("groups keep their numbers where other expressions have to match, too")
+    @Test("capture groups keep their numbers when regexes are combined")
     func groups() throws {
         let imported = try nginx(
             "server { listen 81; location ~ ^/(a|b)/ { rewrite ^/(a|b)/(c|d)/(.*)$ /$2/$3 break; proxy_pass http://10.0.0.1; } }"
@@ -111,7 +111,7 @@ import Testing
         #expect(expression.hasPrefix("(?=(?:/(a|b)/(c|d)/(.*))$)"), "\(expression)")
     }
 
-    @Test("clients who speak no TLS go elsewhere on a shared port")
+    @Test("routes non-TLS clients separately on a shared port")
     func kinds() throws {
         let imported = try haproxy(
             """
@@ -132,11 +132,11 @@ import Testing
         )
         #expect(imported.configuration.listeners[0].streams?.map(\.isSecure) == [true, nil], "\(imported.yaml)")
         #expect(imported.yaml.contains("timeouts: {head: 2s, idle: 24h}"))
-        // A server without a port is asked on the one that the client has asked.
+        // A server without a port uses the port that the client connected to.
         #expect(imported.yaml.contains(#"address: "10.0.0.1:443""#), "\(imported.yaml)")
     }
 
-    @Test("a front that has ended TLS is believed, but not where clients are told apart by address")
+    @Test("trusts a TLS-terminating proxy, unless routes match on the client IP")
     func fronts() throws {
         let redirect = #"if ($http_x_forwarded_proto != "https") { return 301 https://$host$request_uri; }"#
         let imported = try nginx("server { listen 81; \(redirect) location / { proxy_pass http://10.0.0.1; } }")
@@ -148,7 +148,7 @@ import Testing
         #expect(guarded.yaml.contains("status: 501") && !guarded.yaml.contains("redirect"), "\(guarded.yaml)")
     }
 
-    @Test("what cannot be told apart is answered 501 in its place, and no later route gets it")
+    @Test("an unsupported condition returns 501 instead of falling through")
     func unserved() throws {
         let imported = try haproxy(web("use_backend other if { path_beg /a/ } { lua.is_new -m bool }"))
         #expect(
@@ -179,7 +179,7 @@ import Testing
         )
     }
 
-    @Test("checks are as patient as before")
+    @Test("health checks keep their timing")
     func checks() throws {
         func check(_ options: String, _ lines: String = "") throws -> HealthCheck {
             let imported = try haproxy(web("", backend: "\(lines)\n    server a 10.0.0.1:80 \(options)"))
@@ -193,7 +193,7 @@ import Testing
         #expect(other.port == 81 && other.kind == .tcp)
     }
 
-    @Test("a late backend has failed, and the next one is asked")
+    @Test("a timeout is retried on the next backend")
     func lateBackends() throws {
         let imported = try nginx(
             """
@@ -203,10 +203,10 @@ import Testing
         )
         let pool = try #require(imported.configuration.pools.first)
         #expect(pool.retries?.perTryTimeout == .milliseconds(1_900) && pool.buffersRequests, "\(imported.yaml)")
-        #expect(imported.outcome.text.contains("# Written out as nginx's defaults, and may go: "))
+        #expect(imported.outcome.text.contains("# Set to match nginx's defaults; remove if not needed: "))
     }
 
-    @Test("names of certificates are told, never the text that asks for them")
+    @Test("certificate samples are translated, never sent literally")
     func certificates() throws {
         let imported = try haproxy(
             """
@@ -228,7 +228,7 @@ import Testing
         #expect(changes.remove == ["x-serial"])
     }
 
-    @Test("connections that cannot be told apart go nowhere else")
+    @Test("connections with an unsupported condition do not fall through")
     func unknownStreams() throws {
         let imported = try haproxy(
             """
@@ -249,7 +249,7 @@ import Testing
         #expect(imported.outcome.remarks.contains { $0.kind == .unserved })
     }
 
-    @Test("connections whose condition Apus refuses reach no later route, and a wrong name costs only itself")
+    @Test("an invalid TCP condition blocks later routes, but an invalid name is only dropped")
     func refusedStreams() throws {
         let imported = try haproxy(
             """
@@ -272,7 +272,7 @@ import Testing
         #expect(imported.outcome.remarks.count { $0.kind == .unserved } == 1)
     }
 
-    @Test("groups of a rule for answers leave the path alone")
+    @Test("capture groups in a response rule do not affect the path")
     func answerGroups() throws {
         let imported = try site(
             "http-response replace-value X-Old ^(.*)$ new-\\1",
@@ -281,7 +281,7 @@ import Testing
         #expect(imported.yaml.contains("path_prefix: /in}\n        rewrite: {path_prefix: /new}"), "\(imported.yaml)")
     }
 
-    @Test("what a front says of clients is told where nobody is believed")
+    @Test("reports forwarded headers if no proxy is trusted")
     func untrustedFronts() throws {
         let rule = "use_backend other if { hdr(x-forwarded-user) root }"
         let believed = try site(rule)

@@ -1,4 +1,4 @@
-/// The words that other programs know, as they themselves list them.
+/// All directives of nginx and HAProxy, as those programs list them.
 enum ForeignNames {
     /// nginx 1.22 with all of its modules, and the commercial one.
     static let nginx = """

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-/// Which directives hold for the requests of a location.
-@Suite("Locations of nginx") struct NginxLocationTests {
+/// The directives that apply to a location's requests.
+@Suite("nginx locations") struct NginxLocationTests {
     private func server(_ text: String) throws -> Imported {
         try nginx("server { listen 80; \(text) }", others: ["/users": ""])
     }
@@ -21,7 +21,7 @@ import Testing
         #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {folder: /www}\n      - "), "\(yaml)")
     }
 
-    @Test("try_files beside a backend lets no other request go there")
+    @Test("try_files next to proxy_pass does not expose the backend")
     func placesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")
         #expect(closed.yaml.contains("routes:\n      - respond: {status: 501}"), "\(closed.yaml)")
@@ -33,7 +33,7 @@ import Testing
         #expect(led.remarks == ["1 changed try_files $uri @b"])
     }
 
-    @Test("methods that limit_except does not name need its password, and go to its backend")
+    @Test("methods outside limit_except use its authentication and backend")
     func otherMethods() throws {
         let asked = try server(
             "location / { limit_except GET { auth_basic A; auth_basic_user_file /users; } proxy_pass http://10.0.0.1; }"
@@ -47,7 +47,7 @@ import Testing
         #expect(led.yaml.matches(of: /pool: (\S+)/).map(\.output.1) == ["10.0.0.1", "10.0.0.2"], "\(led.yaml)")
     }
 
-    @Test("an if lets no other method past limit_except")
+    @Test("an if does not bypass limit_except")
     func methodsInCondition() throws {
         let imported = try server(
             "location / { limit_except GET { deny all; } if ($http_a) { add_header B c; } proxy_pass http://10.0.0.1; }"
@@ -58,7 +58,7 @@ import Testing
         #expect(refusals.map { $0.contains("headers") } == [false], "\(imported.yaml)")
     }
 
-    @Test("a page that needs a password is not shown for another path")
+    @Test("a protected page is not served as a fallback")
     func guardedPage() throws {
         let password = "auth_basic A; auth_basic_user_file /users;"
         let imported = try server(
@@ -73,18 +73,18 @@ import Testing
         #expect(!own.yaml.contains("501"), "\(own.yaml)")
     }
 
-    @Test("files that need the password of the application behind them are named")
+    @Test("reports static files that inherit the fallback's authentication")
     func guardedApplication() throws {
         let imported = try server(
             "root /www; location / { try_files $uri @a; } "
                 + "location @a { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; }"
         )
         #expect(
-            imported.outcome.remarks.contains { $0.advice.hasPrefix("clients have to prove who they are for files") }
+            imported.outcome.remarks.contains { $0.advice.hasPrefix("static files also require authentication") }
         )
     }
 
-    @Test("redirects to a folder and refusals have the fields of their location")
+    @Test("trailing-slash redirects and denials get their location's headers")
     func ownAnswers() throws {
         let yaml = try server(
             "add_header A b always; location /in/ { proxy_pass http://10.0.0.1; } location /out { deny all; }"
@@ -100,7 +100,7 @@ import Testing
         #expect(!yaml.contains("request_headers"), "\(yaml)")
     }
 
-    @Test("an inner location has its redirect to the folder, with the time of expires")
+    @Test("a nested location gets a trailing-slash redirect with expires")
     func innerFolder() throws {
         let yaml = try server("location /a/ { location /a/b/ { expires 1h; proxy_pass http://10.0.0.1; } }").yaml
         let route =
@@ -109,7 +109,7 @@ import Testing
     }
 
     @Test(
-        "a new path belongs to the location that nginx would find for it",
+        "a rewritten path uses the location that nginx would select",
         arguments: [
             ("location /new/secret { deny all; }", "", "{prefix: /new/secret}"),
             ("", "location = /new/secret { deny all; }", "/new/secret"),
@@ -126,13 +126,13 @@ import Testing
         #expect(yaml.contains(#""/new/${1}""#), "\(yaml)")
     }
 
-    @Test("a setting that Apus refuses is named, also on a route that no directive stands for")
+    @Test("reports an invalid setting on a generated route")
     func refusedSetting() throws {
         let imported = try server("add_header \"a b\" c always;")
         #expect(imported.remarks.map { $0.contains("missing listeners.http.routes[0].response_headers") } == [true])
     }
 
-    @Test("a server keeps its other names where one is no host")
+    @Test("a server keeps its other names if one is invalid")
     func wrongName() throws {
         let yaml = try nginx(
             "server { listen 80; return 204; } server { listen 80; server_name a.example, b.example; return 410; }"
@@ -141,7 +141,7 @@ import Testing
         #expect(yaml.contains(routes), "\(yaml)")
     }
 
-    @Test("a password holds for all paths that begin as its location does")
+    @Test("authentication covers the location's whole string prefix")
     func guardedPrefix() throws {
         let yaml = try server(
             "location /admin { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; } "

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-/// What nginx does without being told, or by directives that few files have.
-@Suite("Meaning of nginx's directives") struct NginxMeaningTests {
+/// Implicit nginx behavior and rarely used directives.
+@Suite("nginx semantics") struct NginxMeaningTests {
     /// The routes of one server that listens on port 80.
     private func routes(_ text: String, before: String = "") throws -> (all: [Route], imported: Imported) {
         let imported = try nginx(
@@ -14,7 +14,7 @@ import Testing
         return (try #require(imported.configuration.listeners.first, "\(imported.yaml)").routes, imported)
     }
 
-    @Test("a rewrite below an expression keeps all of the path")
+    @Test("a rewrite in a regex location keeps the whole path")
     func rewriteBelowExpression() throws {
         let (all, imported) = try routes(
             "location ~ ^/static/(a|b)/ { rewrite ^/static/(.*)$ /$1 break; proxy_pass http://10.0.0.1; }"
@@ -23,7 +23,7 @@ import Testing
         #expect(all.first?.match.path == .regex("(?=(?:/static/*(.*))$)(?:/static/(a|b)/.*)"), "\(imported.yaml)")
     }
 
-    @Test("what is rewritten behind an if is rewritten for its requests, too")
+    @Test("a rewrite after an if also applies to its requests")
     func rewriteBehindIf() throws {
         let (all, imported) = try routes(
             """
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(
-        "nobody speaks for a field that is set by a name with underscores",
+        "clients cannot spoof a header by using underscores",
         arguments: [
             ("", ["x-gone", "x-user_id", "x_user-id", "x_user_id", "x_gone"]),
             ("underscores_in_headers on;", ["x-gone"]),
@@ -53,7 +53,7 @@ import Testing
         #expect(all.first?.requestHeaders.remove == removed, "\(imported.yaml)")
     }
 
-    @Test("times in a log stay seconds")
+    @Test("logged durations stay in seconds")
     func loggedTimes() throws {
         let yaml = try nginx(
             "log_format own '$status $request_time'; access_log /a.log own; server { location / { return 204; } }"
@@ -71,7 +71,7 @@ import Testing
         )
     }
 
-    @Test("pages of other sites get no pictures, and all others do")
+    @Test("imports valid_referers")
     func referers() throws {
         let (all, imported) = try routes(
             """
@@ -94,7 +94,7 @@ import Testing
         #expect(imported.remarks == [] && all.last?.match.headers == [])
     }
 
-    @Test("some clients come in by their address, and all others by a password")
+    @Test("satisfy any accepts an allowed address or a password")
     func eitherWay() throws {
         let password = "auth_basic Team; auth_basic_user_file /users;"
         let (all, imported) = try routes(
@@ -105,7 +105,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("name servers are asked where nginx asks them while it serves")
+    @Test("imports the resolver only if nginx uses it at run time")
     func resolver() throws {
         let directive = "resolver 10.0.0.53 [::1]:5353 valid=30s;"
         let (_, used) = try routes("\(directive) set $app a.internal; location / { proxy_pass http://$app; }")
@@ -119,7 +119,7 @@ import Testing
     }
 
     @Test(
-        "an answer has the type of its path, with a text or without",
+        "return derives the content type from the path, with or without a body",
         arguments: [
             ("= /a { return 200; }", "text/plain"), ("= /a { return 204; }", nil),
             ("= /a { default_type text/x-a; return 200; }", "text/x-a"),
@@ -134,14 +134,14 @@ import Testing
         #expect(answer.headers.first { $0.name == "content-type" }?.value == type, "\(imported.yaml)")
     }
 
-    @Test("what stays on is told where it was off")
+    @Test("reports features that cannot be turned off")
     func switchedOff() throws {
         let (_, imported) = try routes("merge_slashes off; gzip off; location / { proxy_pass http://10.0.0.1; }")
         #expect(imported.remarks == ["1 changed merge_slashes off"])
     }
 
     @Test(
-        "the service that lets clients in may be found by its prefix, or by another location",
+        "finds the auth service by prefix or through a named location",
         arguments: [
             "location /auth/ { proxy_pass http://10.0.0.2; }",
             "location = /auth/check { internal; try_files /dev/null @auth; } location @auth { proxy_pass http://10.0.0.2; }",
@@ -158,7 +158,7 @@ import Testing
     }
 
     @Test(
-        "locations that lead in a circle are told",
+        "reports internal redirect loops",
         arguments: [
             "location / { try_files $uri @a; } location @a { proxy_pass http://10.0.0.1; rewrite ^ /y last; }",
             "location /a { rewrite ^/a(.*)$ /b$1 last; } location /b { rewrite ^/b(.*)$ /a$1 last; }",

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-@Suite("Files of nginx") struct NginxTests {
-    @Test("quotes, comments, variables in braces and blocks of code are read")
+@Suite("nginx import") struct NginxTests {
+    @Test("parses quotes, comments, braced variables and code blocks")
     func syntax() throws {
         let imported = try nginx(
             """
@@ -26,7 +26,7 @@ import Testing
     }
 
     @Test(
-        "broken syntax is told with its place",
+        "reports syntax errors with their line",
         arguments: [("server {", 1), ("a b\n}", 1), ("server { }\n}\n", 2), ("listen 80", 1)]
     )
     func brokenSyntax(text: String, line: Int) throws {
@@ -34,7 +34,7 @@ import Testing
         #expect(error.lines.first?.hasPrefix("/etc/nginx/nginx.conf:\(line): error: ") ?? false, "\(error)")
     }
 
-    @Test("a file that includes itself is read once, and named")
+    @Test("reports a recursive include and reads it once")
     func circle() throws {
         let file = "include a.conf;\nserver { listen 81; location / { proxy_pass http://app; } }"
         let imported = try nginx("http { include a.conf; }", others: ["/etc/nginx/a.conf": file])
@@ -42,7 +42,7 @@ import Testing
         #expect(imported.remarks == ["1 missing include a.conf"])
     }
 
-    @Test("included files are read in place, by patterns and beside a copy of the main file")
+    @Test("resolves includes by glob and next to a copy of the main file")
     func inclusion() throws {
         let others = [
             "/etc/nginx/conf.d/a.conf": "server { listen 81; include snippets/app.conf; }",
@@ -60,7 +60,7 @@ import Testing
         #expect(imported.remarks == ["1 missing include gone.conf"])
     }
 
-    @Test("servers that share an address are told apart by host, narrower names first")
+    @Test("routes servers on one address by host, most specific first")
     func hosts() throws {
         let imported = try nginx(
             """
@@ -91,7 +91,7 @@ import Testing
         )
     }
 
-    @Test("variables of the file are followed where they decide")
+    @Test("expands user-defined variables that affect routing")
     func variables() throws {
         let imported = try nginx(
             """
@@ -149,7 +149,7 @@ import Testing
         #expect(order == ["206", "205", "204", "203", "202", "201"])
     }
 
-    @Test("connections and datagrams keep their way")
+    @Test("imports TCP and UDP streams")
     func streams() throws {
         let imported = try nginx(
             """
@@ -187,7 +187,7 @@ import Testing
         )
     }
 
-    @Test("shares of clients that are no percentage end nothing", arguments: ["nan%", "inf%", "1e300%", "-1e300%"])
+    @Test("invalid split_clients percentages do not crash", arguments: ["nan%", "inf%", "1e300%", "-1e300%"])
     func oddShares(share: String) throws {
         let imported = try nginx(
             """

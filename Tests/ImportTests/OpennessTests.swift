@@ -3,9 +3,9 @@ import Testing
 
 @testable import Import
 
-@Suite("What was closed stays closed") struct OpennessTests {
+@Suite("Imports do not widen access") struct OpennessTests {
     @Test(
-        "a socket for IPv6 alone takes no clients of IPv4",
+        "an IPv6-only nginx socket rejects IPv4 clients",
         arguments: [
             ("listen [::]:81;", true), ("listen [::]:81 ipv6only=off;", false), ("listen 81; listen [::]:81;", false),
         ]
@@ -15,13 +15,13 @@ import Testing
         #expect(listeners.map { !$0.acceptFrom.isEmpty } == [isClosed])
     }
 
-    @Test("the same by HAProxy's v6only", arguments: [("v6only", true), ("v4v6", false)])
+    @Test("an HAProxy v6only bind rejects IPv4 clients", arguments: [("v6only", true), ("v4v6", false)])
     func haproxySockets(option: String, isClosed: Bool) throws {
         let imported = try haproxy("listen a\n bind :::81 \(option)\n server a 10.0.0.1:80\n")
         #expect(imported.configuration.listeners.map { !$0.acceptFrom.isEmpty } == [isClosed])
     }
 
-    @Test("chains of certificates are no longer than nginx took them", arguments: [("", 1), ("_verify_depth 3;", 3)])
+    @Test("keeps nginx's certificate verification depth", arguments: [("", 1), ("_verify_depth 3;", 3)])
     func depth(directive: String, depth: Int) throws {
         let (clients, backends) = directive.isEmpty ? ("", "") : ("ssl" + directive, "proxy_ssl" + directive)
         let text = """

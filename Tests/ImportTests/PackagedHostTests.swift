@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-@Suite("A configuration for a host with the package")
+@Suite("Import on a host with the Apus package")
 struct PackagedHostTests {
     private static let host = PackagedHost(
         files: ["/etc/apus/apus.yaml", "/usr/share/apus/apus.yaml"],
@@ -20,7 +20,7 @@ struct PackagedHostTests {
         admin: {address: "unix:/run/apus/admin.sock"}
         """
 
-    /// What is imported for the host, checked as its instances would find it.
+    /// Imports for the host and validates the result as its instances would.
     private func imported(
         _ text: String,
         own: String = Self.packaged,
@@ -47,7 +47,7 @@ struct PackagedHostTests {
             .joined(separator: "\n")
     }
 
-    @Test("keeps how the node itself runs, and listens where systemd does")
+    @Test("keeps the node settings and uses the systemd sockets")
     func sections() throws {
         let (outcome, configuration) = try imported(Self.server("80"))
         #expect(configuration.cluster?.join.count == 2)
@@ -58,7 +58,7 @@ struct PackagedHostTests {
         #expect(outcome.commands == [])
     }
 
-    @Test("says which other ports systemd is to hold, since instances cannot share them without it")
+    @Test("lists the commands to create additional systemd sockets")
     func ports() throws {
         let (outcome, configuration) = try imported(Self.server("80", "443", "8080", "127.0.0.1:8081"))
         #expect(configuration.listeners.map(\.socket) == ["http", "https", "http-8080", "http-8081"])
@@ -84,16 +84,16 @@ struct PackagedHostTests {
     }
 
     @Test(
-        "a shell that writes the result in place of the host's file has emptied it before",
+        "uses the packaged defaults if a shell redirect has truncated the host's file",
         arguments: ["", "a: [", "#"]
     )
     func emptied(own: String) throws {
         let (outcome, configuration) = try imported(Self.server("80"), own: own)
         #expect(configuration.cluster?.join.count == 2)
-        #expect(outcome.text.contains("taken from /usr/share/apus/apus.yaml"))
+        #expect(outcome.text.contains("copied from /usr/share/apus/apus.yaml"))
     }
 
-    @Test("a section that the host's file does not have stays away")
+    @Test("omits sections that the host's file does not have")
     func removed() throws {
         let own = "listeners: {web: {socket: http, pool: web}}\npools: {web: {backends: \"127.0.0.1:8000\"}}\n"
         let (_, configuration) = try imported(Self.server("80"), own: own)

@@ -4,14 +4,14 @@ import Testing
 
 @testable import Import
 
-/// The manual's pages for those who come from another program.
-@Suite("Pages of the manual") struct PageTests {
-    /// A page and what stands around its rows, by the heading of a table's first column.
+/// Checks the migration guides against the importer.
+@Suite("Migration guides") struct PageTests {
+    /// A guide, with the configuration that wraps its table rows, by the heading of the first column.
     struct Page: Sendable, CustomTestStringConvertible {
         var name: String
         var product: Product
         var rows: Int
-        /// With `ROW` in its place.
+        /// Templates in which `ROW` is replaced with the row's directive.
         var surroundings: [String: String]
         var testDescription: String { name }
     }
@@ -49,7 +49,7 @@ import Testing
         return try String(contentsOf: root.appending(path: "docs/\(page.name)"), encoding: .utf8)
     }
 
-    @Test("what stands first in them is what the command makes", arguments: pages)
+    @Test("the first example matches the importer's output", arguments: pages)
     func example(page: Page) throws {
         let blocks = try Self.text(of: page).matches(of: /```(nginx|haproxy|yaml)\n((?:(?!```).*\n)*)```/)
         let (original, made) = (try #require(blocks.first).output.2, try #require(blocks.last).output.2)
@@ -58,7 +58,7 @@ import Testing
         #expect(imported.remarks == [])
     }
 
-    @Test("every row of their tables is true", arguments: pages)
+    @Test("every table row matches the importer's output", arguments: pages)
     func rows(page: Page) throws {
         var heading = ""
         var count = 0
@@ -93,7 +93,7 @@ import Testing
 }
 
 extension Document {
-    /// Whether it, or anything in it, says what another one says.
+    /// Whether this document or any nested value contains the settings of `other`.
     fileprivate func has(_ other: Document) -> Bool {
         if says(other) { return true }
         return switch value {

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Import
 
-@Suite("Text in a written configuration")
+@Suite("YAML scalars")
 struct ScalarTests {
-    @Test("what YAML or a terminal would not show as it is becomes an escape")
+    @Test("escapes control characters")
     func controlCharacters() throws {
         let text = "é\u{9B}\u{1}\u{202E}\"\\"
         let written = Scalar.written(text, isInFlow: false)

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Import
 
-/// Sites whose files nginx has served.
-@Suite("Sites of nginx") struct SiteTests {
+/// Imports of nginx static file sites.
+@Suite("nginx static sites") struct SiteTests {
     /// Routes in a form that is short enough to compare: where they lead, by the beginning of their match.
     private func routes(of imported: Imported) throws -> [Route] {
         try #require(imported.configuration.listeners.first, "\(imported.yaml)").routes
@@ -16,7 +16,7 @@ import Testing
 
     private static let hidden = "1 changed root /srv/www"
 
-    @Test("files keep their fields beside a backend")
+    @Test("static files keep their headers next to a proxy location")
     func fieldsBesideBackend() throws {
         let imported = try site(
             "location /api/ { proxy_pass http://10.0.0.1; } location / { expires 1h; add_header X-A b always; }"
@@ -26,7 +26,7 @@ import Testing
         #expect(files.answers.rules?.contains { $0.expiry == .after(.seconds(3_600)) } == true, "\(imported.yaml)")
     }
 
-    @Test("a limit for the backend alone does not hold for files")
+    @Test("a proxy location's rate limit does not apply to static files")
     func limits() throws {
         let zone = "limit_req_zone $binary_remote_addr zone=a:1m rate=5r/s;"
         let imported = try nginx(
@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test(
-        "code that nginx has run is never sent as a file",
+        "scripts are never served as source",
         arguments: ["", "location ~ \\.php$ { fastcgi_pass a:9; }"]
     )
     func code(location: String) throws {
@@ -48,13 +48,13 @@ import Testing
         #expect(refused == [.regex(#".*\.php"#), .regex(".*/")], "\(imported.yaml)")
     }
 
-    @Test("a page that is there counts before code that is not")
+    @Test("an existing index page takes precedence over a missing script")
     func pageInPlaceOfCode() throws {
         let imported = try site("index index.php index.html;", others: ["/srv/www/index.html": ""])
         #expect(try routes(of: imported).map(\.match.path) == [.regex(#".*\.php"#), nil], "\(imported.yaml)")
     }
 
-    @Test("files of an application are sent, and 501 stands for the application")
+    @Test("serves static files and returns 501 for a script fallback")
     func filesOfApplication() throws {
         let imported = try site("location / { try_files $uri /index.php?$args; }")
         let last = try #require(try routes(of: imported).last)
@@ -63,7 +63,7 @@ import Testing
         #expect(imported.remarks.contains("1 unserved try_files $uri /index.php?$args"))
     }
 
-    @Test("where no folder is looked for, the application gets its path")
+    @Test("directory requests go to the fallback if try_files omits them")
     func folders() throws {
         let imported = try site(
             "location / { try_files $uri @app; } location @app { proxy_set_header Host $host; proxy_pass http://10.0.0.1; }"
@@ -73,7 +73,7 @@ import Testing
         #expect(all.first?.match.path == .regex(".*/") && all.first?.target == all.last?.target)
     }
 
-    @Test("a location with a name has the settings of its server")
+    @Test("a named location inherits the server's settings")
     func namedLocation() throws {
         let imported = try site(
             """
@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test(
-        "types that nginx gives to files",
+        "imports media types",
         arguments: [
             (
                 "types { } default_type application/octet-stream;",
@@ -106,7 +106,7 @@ import Testing
         #expect(imported.remarks == [Self.hidden])
     }
 
-    @Test("how long copies may be kept goes by their type")
+    @Test("imports expires by content type")
     func expiryByType() throws {
         let map = "map $sent_http_content_type $time { default off; text/html epoch; ~image/ 30d; }"
         let imported = try nginx("\(map) server { root /srv/www; expires $time; }")
@@ -115,7 +115,7 @@ import Testing
         #expect(imported.remarks == [Self.hidden])
     }
 
-    @Test("an alias has no path but those below it")
+    @Test("an alias serves only the paths below it")
     func alias() throws {
         let imported = try site(
             "location / { proxy_pass http://10.0.0.1; } location /media/ { alias /srv/m/; } location /pages { alias /srv/p; }"
@@ -126,7 +126,7 @@ import Testing
     }
 
     @Test(
-        "files are found by other paths than those that were asked",
+        "serves files under aliased or rewritten paths",
         arguments: [
             ("location ~ ^/v/(.*)\\.[0-9]+\\.css$ { alias /srv/m/css/$1.css; }", "/srv/m/css", "/${1}.css"),
             ("location ~ ^/icon { alias /srv/m/icon.png; }", "/srv/m", "/icon.png"),
@@ -144,7 +144,7 @@ import Testing
     }
 
     @Test(
-        "files that nobody can name are answered 501",
+        "unresolvable file paths return 501",
         arguments: [
             "location /a/ { alias /srv/m/; rewrite ^/a/(.+)-\\d+$ /a/$1 break; }",
             "location ~ ^/a/(.+)$ { alias /srv/m/$realpath_root/$1; }",
@@ -156,7 +156,7 @@ import Testing
         #expect(imported.remarks.contains { $0.contains("unserved") })
     }
 
-    @Test("a location that leads away from pages is told where a folder shows them")
+    @Test("reports redirects that index and fallback pages bypass")
     func redirectedPages() throws {
         let redirect = "location ~ ^/(.*)\\.html$ { return 301 /$1; }"
         #expect(try site(redirect).remarks.contains("1 changed location ~ ^/(.*)\\.html$"))
@@ -166,9 +166,9 @@ import Testing
     }
 
     @Test(
-        "what is different for all files is told at the top",
+        "notes static file differences in the header comment",
         arguments: [
-            ("location / { }", "a later time", true), ("if_modified_since before;", "a later time", false),
+            ("location / { }", "later than the", true), ("if_modified_since before;", "later than the", false),
             ("location / { try_files $uri @a; } location @a { proxy_pass http://10.0.0.1; }", "a POST to", true),
             ("location / { }", "a POST to", false),
         ]
@@ -178,7 +178,7 @@ import Testing
         #expect(imported.outcome.text.replacing("\n#  ", with: "").contains(text) == isTold, "\(imported.outcome.text)")
     }
 
-    @Test("who is refused gets the page for that, and nobody else may ask for it")
+    @Test("denied clients get the error page, which stays internal")
     func pages() throws {
         let imported = try site(
             "error_page 403 /no.html; location = /no.html { internal; } location /shut/ { deny all; }",
@@ -192,14 +192,14 @@ import Testing
         #expect(pages.map(\.path) == ["/srv/www/no.html"], "\(imported.yaml)")
     }
 
-    @Test("a page for missing files is one more place to look")
+    @Test("a 404 fallback page becomes a path to try")
     func missingPage() throws {
         let imported = try site("error_page 404 =200 /index.html;")
         #expect(try routes(of: imported).first?.files?.places == ["${path}", "${path}/", "/index.html"])
         #expect(imported.remarks == [Self.hidden])
     }
 
-    @Test("lists of folders are missing, and the files are not")
+    @Test("reports autoindex but still serves the files")
     func lists() throws {
         let imported = try site("location /pub/ { autoindex on; }")
         #expect(
@@ -210,14 +210,14 @@ import Testing
         #expect(imported.remarks.contains("1 missing autoindex on"), "\(imported.remarks)")
     }
 
-    @Test("names with a dot need no remark where nginx refuses them, too")
+    @Test("dotfiles need no remark if nginx also denies them")
     func hiddenNames() throws {
         #expect(try site("location ~ /\\. { deny all; }").remarks == [])
         #expect(try site("location / { }").remarks == [Self.hidden])
     }
 
     @Test(
-        "an if for missing files is one more place to look",
+        "an if for missing files acts like try_files",
         arguments: [
             ("if (!-e $request_filename) { rewrite ^ /index.html last; }", ["${path}", "${path}/", "/index.html"]),
             ("if (!-f $request_filename) { proxy_pass http://10.0.0.1; }", ["${path}"]),
@@ -231,7 +231,7 @@ import Testing
         }
     }
 
-    @Test("a location shows its files though it rewrites some paths")
+    @Test("a location with a rewrite still serves its files")
     func rewrittenFiles() throws {
         let imported = try site("location /old/ { rewrite ^/old/(.*)$ /new/$1 break; }")
         let shown = try #require(try routes(of: imported).first { $0.files != nil }, "\(imported.yaml)")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Import
 
-/// Files of a test, by their paths.
+/// In-memory files by path.
 struct TestFiles: Surroundings {
     var files: [String: String]
 
@@ -33,7 +33,7 @@ struct Imported {
     var yaml: String {
         outcome.text.split(separator: "\n").filter { !$0.drop { $0 == " " }.hasPrefix("#") }.joined(separator: "\n")
     }
-    /// The remarks on directives that are not simply carried over.
+    /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
         outcome.remarks.filter { $0.kind != .unneeded }.map { "\($0.place.line) \($0.kind) \($0.directive)" }
     }

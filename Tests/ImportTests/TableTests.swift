@@ -2,7 +2,7 @@ import Testing
 
 @testable import Import
 
-/// What is said of each word that another program knows.
+/// Checks the directive tables.
 @Suite("Tables") struct TableTests {
     @Test("each directive of nginx has a rule")
     func nginxDirectives() {
@@ -18,7 +18,7 @@ import Testing
         #expect(names.filter { HAProxyTable.rule(for: $0) == nil } == [])
     }
 
-    @Test("directives with nothing to do change nothing in what is made")
+    @Test("unneeded nginx directives do not affect the output")
     func unneededDirectives() throws {
         let server = "server { listen 81; location / { ROW proxy_pass http://10.0.0.1; } }"
         let names = NginxTable.unneeded.keys.sorted()
@@ -28,10 +28,10 @@ import Testing
         #expect(imported.outcome.remarks.map { $0.directive.prefix { $0 != " " } } == names.map { $0[...] })
     }
 
-    @Test("keywords with nothing to do change nothing in what is made")
+    @Test("unneeded HAProxy keywords do not affect the output")
     func unneededKeywords() throws {
         let text = "listen web\n mode http\n bind :81\nROW server a 10.0.0.1:80\n"
-        // Settings of the statistics switch their page on.
+        // Any stats setting enables the stats page.
         let names = HAProxyTable.unneeded.keys.filter { !$0.hasPrefix("stats ") }.sorted()
         let imported = try haproxy(text.replacing("ROW", with: names.map { " \($0) 7\n" }.joined()))
         #expect(try imported.yaml == haproxy(text.replacing("ROW", with: "")).yaml)

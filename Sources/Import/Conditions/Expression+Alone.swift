@@ -1,7 +1,9 @@
 import ApusConfiguration
 
 extension Expression {
-    /// The expression without parts that always hold; parts that depend on the listener stay.
+    /// The expression without terms that are always true.
+    ///
+    /// Terms that depend on the listener are kept.
     var resolvedAlone: Self {
         switch self {
         case .all(let parts):

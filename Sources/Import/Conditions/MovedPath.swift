@@ -1,17 +1,21 @@
 import ApusConfiguration
 
-/// A path that a rule has set for some requests: later conditions look at it, where routes look at the one that was asked.
+/// A path rewrite that applies to some requests.
+///
+/// The source's later conditions test the rewritten path, whereas Apus routes match the original path.
 struct MovedPath {
-    /// What the rule has made of the path.
+    /// How the path is rewritten.
     enum Kind: Equatable {
-        /// The same path for all these requests.
+        /// Replaced with a constant path.
         case fixed(String)
-        /// Another beginning; both end in a slash.
+        /// A prefix is replaced.
+        ///
+        /// Both prefixes end in a slash.
         case prefix(old: String, new: String)
-        /// Anything else.
+        /// Any other rewrite.
         case other
 
-        /// What a value of `rewrite.path` makes of it.
+        /// Classifies a `rewrite.path` template.
         init(template: String) {
             if let start = template.wholeMatch(of: #/(\/[^$]*[^$\/])\$\{path\}/#)?.output.1 {
                 self = .prefix(old: "/", new: start + "/")
@@ -20,7 +24,7 @@ struct MovedPath {
             }
         }
 
-        /// The one change for requests that get this one and then another.
+        /// Combines this rewrite and the next into one.
         func followed(by next: Self) -> Self {
             switch (self, next) {
             case (_, .fixed): next
@@ -32,13 +36,13 @@ struct MovedPath {
         }
     }
 
-    /// The requests that have it, by the path that was asked.
+    /// The condition, on the original path, under which the rewrite applies.
     var when: Expression
     var kind: Kind
-    /// The change that an earlier rule has made, if there is one.
+    /// The preceding rewrite, if any.
     var earlier: [Self] = []
 
-    /// Whether a condition on the new path can be written as one on the path that was asked.
+    /// Whether a condition on the rewritten path can be translated into one on the original path.
     func canFollow(_ expression: Expression) -> Bool {
         switch expression {
         case .condition(let condition):
@@ -53,7 +57,7 @@ struct MovedPath {
         }
     }
 
-    /// The same for all conditions of a step.
+    /// Whether all conditions of a step can be translated.
     func canFollow(_ step: Step) -> Bool {
         switch step {
         case .route(let when, _): canFollow(when)
@@ -61,14 +65,16 @@ struct MovedPath {
         }
     }
 
-    /// The expression as one on the path that was asked; conditions that cannot be followed stay as they are.
+    /// Translates the expression to test the original path.
+    ///
+    /// Untranslatable conditions are left unchanged.
     func seen(in expression: Expression) -> Expression {
         switch expression {
         case .condition(let condition) where condition.subject == .path && canFollow(expression):
             let plain = Expression.condition(.path, condition.patterns)
             let asked = Expression.any(condition.patterns.compactMap(asked)).resolved(.init())
             guard asked != plain else { return seenEarlier(expression) }
-            // Most conditions are for other paths than those that are moved, and need no opposite then.
+            // Most conditions do not overlap the rewritten paths, so they need no negated term.
             let isApart = condition.patterns.allSatisfy(isApart)
             let others = isApart ? seenEarlier(plain) : .all([.not(when), seenEarlier(plain)])
             let holds = asked == .constant(false) ? others : .any([.all([when, seenEarlier(asked)]), others])
@@ -80,7 +86,7 @@ struct MovedPath {
         }
     }
 
-    /// The same for all conditions of a step.
+    /// Translates all conditions of a step to test the original path.
     func seen(in step: Step) -> Step {
         switch step {
         case .route(let when, let route): .route(seen(in: when), route)
@@ -90,7 +96,7 @@ struct MovedPath {
 
     private func seenEarlier(_ expression: Expression) -> Expression { earlier.reduce(expression) { $1.seen(in: $0) } }
 
-    /// The paths before this change where the new one matches a pattern; nil where that is not known.
+    /// The original paths that match the pattern after this rewrite, or nil if unknown.
     private func asked(for pattern: Pattern) -> Expression? {
         switch kind {
         case .fixed(let path):
@@ -108,7 +114,7 @@ struct MovedPath {
         }
     }
 
-    /// Whether a pattern matches no path that is moved.
+    /// Whether the pattern matches none of the paths that get rewritten.
     private func isApart(_ pattern: Pattern) -> Bool {
         guard case .prefix(let old, _) = kind, [.exact, .prefix].contains(pattern.kind) else { return false }
         let (text, start) = (pattern.folded(pattern.text), pattern.folded(old))
@@ -117,14 +123,14 @@ struct MovedPath {
 }
 
 extension WrittenRoute {
-    /// What it makes of the path for backends; nil where they get the one that was asked.
+    /// The route's path rewrite, or nil if backends receive the original path.
     var newPath: MovedPath.Kind? {
         if let path = settings["rewrite.path"]?.text { return MovedPath.Kind(template: path) }
         guard let new = settings["rewrite.path_prefix"]?.text else { return nil }
         return meaning.prefix.map { .prefix(old: $0.asFolder, new: new.asFolder) } ?? .other
     }
 
-    /// Gives backends the path that several changes make, one after the other, where one rewrite can say that.
+    /// Combines consecutive path rewrites, if a single rewrite can express them.
     mutating func join(_ changes: [MovedPath.Kind]) {
         guard changes.count > 1 else { return }
         switch changes.dropFirst().reduce(changes[0], { $0.followed(by: $1) }) {
@@ -141,11 +147,10 @@ extension WrittenRoute {
 }
 
 extension String {
-    /// The path with a slash at its end.
     var asFolder: String { hasSuffix("/") ? self : self + "/" }
 }
 
 extension Pattern {
-    /// A text in lower case where the pattern ignores case.
+    /// Lowercases the string if the pattern ignores case.
     fileprivate func folded(_ text: String) -> String { ignoresCase ? text.lowercased() : text }
 }

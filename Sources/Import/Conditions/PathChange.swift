@@ -1,14 +1,14 @@
 import ApusConfiguration
 
-/// A replacement of paths in the simplest form that Apus has for it.
+/// A regex path rewrite, reduced to the simplest equivalent in Apus.
 struct PathChange {
     var condition: Expression
     var target: String
     /// The new prefix, if only a prefix is replaced.
     var prefix: String?
-    /// The prefix that it replaces.
+    /// The old prefix, if only a prefix is replaced.
     private(set) var replaced: String?
-    /// The expression for whole paths whose groups the target names.
+    /// The full-path regex whose capture groups the target references.
     let expression: String
 
     init(_ expression: String, _ target: String) {
@@ -25,7 +25,7 @@ struct PathChange {
         }
     }
 
-    /// What later conditions see of it.
+    /// The effect of the rewrite on later conditions.
     var kind: MovedPath.Kind {
         guard let prefix, let replaced else { return .init(template: target.replacing("$uri", with: "${path}")) }
         return .prefix(old: replaced.asFolder, new: prefix.asFolder)

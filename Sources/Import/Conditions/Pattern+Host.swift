@@ -1,16 +1,16 @@
 import ApusConfiguration
 
 extension Pattern {
-    /// The same patterns for a `Host` field as a whole, of which `match.host` has no port.
+    /// Adapts patterns that match the full `Host` header to `match.host`, which excludes the port.
     ///
-    /// Plain names, and endings that begin with a dot, stay: they are compared without the port.
+    /// Exact names and suffixes that start with a dot are kept, and are compared without the port.
     static func ofHostField(_ patterns: [Self]) -> [Self] {
         let names = Set(patterns.filter { $0.kind == .exact && !$0.hasPort }.map { $0.text.lowercased() })
         return patterns.compactMap { pattern in
             switch pattern.kind {
             case .exact where !pattern.hasPort: return pattern
             case .suffix where pattern.text.hasPrefix("."): return pattern
-            // The name alone stands for itself with any port.
+            // A bare hostname matches any port.
             case .exact, .prefix:
                 let name = pattern.text.prefix { $0 != ":" }
                 if pattern.hasPort, names.contains(name.lowercased()) { return nil }
@@ -20,10 +20,14 @@ extension Pattern {
         }
     }
 
-    /// Whether it names a port; the colons of an address of IPv6 begin none.
+    /// Whether the pattern includes a port.
+    ///
+    /// Colons in an IPv6 address do not count.
     private var hasPort: Bool { text.hasPrefix("[") ? text.contains("]:") : text.contains(":") }
 
-    /// The names that it stands for, if it is an expression such as `^(.+\.)?example\.com$`; else itself.
+    /// Converts a regex such as `^(.+\.)?example\.com$` to exact and suffix patterns.
+    ///
+    /// Other patterns are unchanged.
     var plainNames: [Self] {
         let form = #/(?:\^?(\(\.[*+]\\\.\)\??|\.[*+]\\\.)|\^)((?:[A-Za-z0-9_-]|\\\.)+)\$/#
         guard kind == .expression, let parts = text.wholeMatch(of: form)?.output else { return [self] }

@@ -1,18 +1,20 @@
 import ApusConfiguration
 
-// Filters that look at who a client is.
+// Imports authentication and authorization filters.
 
 extension EnvoyImport {
-    /// A filter by which clients prove who they are; a listener asks for one proof, so a second one closes it.
+    /// Imports an authentication filter.
+    ///
+    /// A listener supports one method, so a second filter denies all requests.
     func proof(_ name: String, _ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
         let isGuarded = tokens != nil || Repair.guards.contains { listener.settings[$0] != nil }
         guard !isGuarded else {
-            return refused(filter, "clients prove in one way who they are: let the backend ask for more")
+            return refused(filter, "only one authentication method is supported: check others in the backend")
         }
         switch name {
         case "jwt_authn":
             guard let config, config["filter_state_rules"] == nil else {
-                return refused(filter, "write jwt for the routes that ask for a token")
+                return refused(filter, "set jwt on the routes that require a token")
             }
             tokens = config
             return []
@@ -21,7 +23,7 @@ extension EnvoyImport {
         }
     }
 
-    /// Steps that refuse clients whose certificates the listener takes, and a chain of filters did not.
+    /// Steps that deny clients whose certificates the listener accepts but this filter chain would reject.
     func certificateGuards(_ chain: Document, among chains: [Document], _ listener: inout Site.Listener) -> [Step] {
         func checks(_ chain: Document) -> Document? { chain.tlsContext?["common_tls_context"].flatMap(validation) }
         func isRequired(_ chain: Document) -> Bool { chain.tlsContext?["require_client_certificate"]?.isTrue ?? false }
@@ -34,24 +36,24 @@ extension EnvoyImport {
             own.entries + (common?["combined_validation_context", "default_validation_context"]?.entries ?? [])
         if let narrow = entries.first(where: { $0.key.contains("subject_alt_name") || $0.key.hasPrefix("verify_cert") })
         {
-            return refusal(narrow.key, narrow.line, "all certificates of the ca count: let the backend look at them")
+            return refusal(narrow.key, narrow.line, "any certificate from the CA is accepted: check it in the backend")
         }
         let authorities = chains.compactMap { checks($0)?["trusted_ca", "filename"]?.text }
         if let last = authorities.last, own["trusted_ca", "filename"]?.text != last {
             return refusal(
                 "trusted_ca",
                 own.line,
-                "a listener has one ca for clients: give this chain an address of its own"
+                "a listener has one client CA: give this chain a separate address"
             )
         }
         guard isRequired(chain), !chains.allSatisfy(isRequired), !authorities.isEmpty else { return [] }
         listener.settings["tls.client_certificates.mode"] = "optional"
-        let advice = "clients without a certificate are refused after the handshake, and on protocol: tcp all are"
+        let advice = "clients without a certificate are denied after the handshake; with protocol: tcp, all are"
         remarks.add(.changed, "require_client_certificate", at: place(chain.line), advice)
         return [made.refusingWithoutCertificate(status: 403)]
     }
 
-    /// `basic_auth`, whose users are a file or a text like one.
+    /// Imports `basic_auth`, whose users are in a file or inline.
     private func passwords(_ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
         let users = config?["users"]
         if let file = users?["filename"]?.text {
@@ -61,27 +63,27 @@ extension EnvoyImport {
         let lines = (users?["inline_string"]?.text ?? "").split(whereSeparator: \.isWhitespace)
         let pairs = lines.map { $0.split(separator: ":", maxSplits: 1).map(String.init) }
         guard !pairs.isEmpty, pairs.allSatisfy({ $0.count == 2 }) else {
-            return refused(filter, "write basic_auth with its users")
+            return refused(filter, "set basic_auth with its users")
         }
         for pair in pairs { listener.settings[["basic_auth", "users", pair[0]]] = .text(pair[1]) }
         return []
     }
 
-    /// `ext_authz` with a service that has a page for `forward_auth`, too; others close the listener.
+    /// Imports `ext_authz` for known services that also have a `forward_auth` endpoint; otherwise denies all requests.
     ///
-    /// Any other service may decide by the method and the path of its own request, which are always the same here.
+    /// An unknown service may rely on the method and path of the auth request, which are fixed in Apus.
     private func service(_ filter: Document, _ config: Document?, _ listener: inout Site.Listener) -> [Step] {
         let service = config?["http_service"]
         let path = Matcher.withoutFinalSlash(service?["path_prefix"]?.text ?? "/")
         guard let known = Self.services[path], let cluster = service?["server_uri", "cluster"]?.text else {
-            return refused(filter, "write forward_auth, if the service decides by X-Forwarded-Method and -Uri")
+            return refused(filter, "set forward_auth if the service checks X-Forwarded-Method and -Uri")
         }
         if let allows = config?["failure_mode_allow"], allows.isTrue {
             remarks.add(
                 .changed,
                 "failure_mode_allow",
                 at: place(allows.line),
-                "nobody gets in while the service fails"
+                "all requests are denied while the auth service is failing"
             )
         }
         let wanted = service?["authorization_response", "allowed_upstream_headers", "patterns"]?.elements ?? []
@@ -97,8 +99,7 @@ extension EnvoyImport {
 
     private static let sentByClients: Set = ["authorization", "proxy-authorization", "set-cookie", "cookie"]
 
-    /// Services by the path at which Envoy asks them: where they answer the same question in Traefik's way, and what they tell of
-    /// a client.
+    /// Known auth services by `ext_authz` path, with their Traefik-style endpoint and identity headers.
     private static let services: [String: (path: String, fields: [String])] = [
         "/api/authz/ext-authz": (
             "/api/authz/forward-auth", ["Remote-User", "Remote-Groups", "Remote-Name", "Remote-Email"]
@@ -109,7 +110,7 @@ extension EnvoyImport {
         ),
     ]
 
-    /// Whether a host or a route has switched off what guards its listener.
+    /// Whether a virtual host or route disables the listener's authentication.
     func isOpen(_ levels: [Document], _ listener: Site.Listener) -> Bool {
         let guards = [("basic_auth", "basic_auth"), ("forward_auth", "ext_authz")]
         return guards.contains { key, filter in
@@ -118,7 +119,7 @@ extension EnvoyImport {
         }
     }
 
-    /// The step that refuses everybody in the place of a filter.
+    /// Replaces an unsupported filter with a step that denies all requests.
     func refused(_ filter: Document, _ advice: String) -> [Step] {
         let text = filter["name"]?.text ?? "filter"
         return [

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// Clusters become pools.
+// Imports Envoy clusters as pools.
 
 extension EnvoyImport {
     /// Reads a cluster, which may be incomplete.
@@ -26,7 +26,7 @@ extension EnvoyImport {
                     .changed,
                     "health_checks",
                     at: place(checks[1].line),
-                    "a pool has one health_check: the first"
+                    "a pool has one health_check; only the first is imported"
                 )
             )
         }
@@ -43,7 +43,7 @@ extension EnvoyImport {
             pool.settings["max_connections"] = limit["max_requests"]?.text.map { .text($0) }
             pool.settings["queue.limit"] = limit["max_pending_requests"]?.text.map { .text($0) }
         }
-        // Envoy counts the healthy ones, of which half are enough by default.
+        // Envoy's threshold is the percentage of healthy hosts, 50 by default.
         let healthy = cluster["common_lb_config", "healthy_panic_threshold", "value"]?.text.flatMap(Double.init)
         if let healthy {
             pool.settings["panic_threshold"] = healthy == 0 ? "off" : .text("\(100 - min(max(Int(healthy), 1), 99))")
@@ -61,7 +61,9 @@ extension EnvoyImport {
         site.pools[index] = pool
     }
 
-    /// Reads which name servers are asked, and how often; a node has one resolver for all pools.
+    /// Imports the DNS servers and refresh interval.
+    ///
+    /// A node has one resolver for all pools.
     func readResolver(of level: Document) {
         let resolvers =
             level["typed_dns_resolver_config", "typed_config", "resolvers"]
@@ -73,7 +75,7 @@ extension EnvoyImport {
         ]
         for case (let key, let value?) in values {
             if site.settings[key] == nil { site.settings[key] = value }
-            let advice = "\(key) holds for the names of all pools, and has the first value of the file"
+            let advice = "\(key) applies to all pools; the first value in the file is used"
             remarks.add(.changed, "name servers", at: place(level.line), advice)
         }
     }
@@ -160,9 +162,9 @@ extension EnvoyImport {
         let common = context["common_tls_context"]
         var tls = Settings()
         let checks = common.flatMap(validation)
-        // Without authorities Envoy verifies no certificate.
+        // Envoy verifies no certificate unless a CA is configured.
         if let authorities = checks?["trusted_ca"] {
-            // Where they are in no file, the missing one keeps the pool from trusting others.
+            // If the CA is not a file, name a missing file, so that the pool does not trust other CAs.
             let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
             tls["verify_depth"] = checks?["max_verify_depth"]?.text.map { .text($0) }
             tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") && tls["verify_depth"] == nil ? nil : .text(file)

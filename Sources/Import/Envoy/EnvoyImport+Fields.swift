@@ -1,12 +1,11 @@
 import ApusConfiguration
 
-// Header fields that are added to requests and answers, and taken away from them.
+// Imports request and response header mutations.
 
 extension EnvoyImport {
-    /// Fields that Apus writes itself where they are absent.
+    /// Headers that Apus adds if they are absent.
     private static let own: Set = ["x-forwarded-for", "x-forwarded-host", "x-forwarded-port", "x-forwarded-proto"]
 
-    /// Reads which header fields are added and removed.
     func fields(_ level: Document, _ isForwarded: Bool, _ settings: inout Settings) {
         if isForwarded, let names = level["internal_only_headers"]?.elements.compactMap(\.text), !names.isEmpty {
             settings.append(names.map { .text($0) }, to: ["request_headers", "remove"])
@@ -44,7 +43,7 @@ extension EnvoyImport {
                 "match": ["headers": [name.lowercased(): ["present": "false"]]],
                 "headers": ["add": [name: .text(value)]],
             ]
-            // These stand in the place of the listener's, which take away the backend's name.
+            // A route's rules replace the listener's, which remove the backend's Server header.
             if settings["response_rules"] == nil { settings["response_rules"] = [["headers": ["remove": "server"]]] }
             settings.append([rule], to: ["response_rules"])
         case _ where action.hasPrefix("OVERWRITE") || isOwn:

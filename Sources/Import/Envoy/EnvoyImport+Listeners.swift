@@ -1,17 +1,17 @@
 import ApusConfiguration
 
-// Listeners, with what their filters do.
+// Imports listeners and their filters.
 
 extension EnvoyImport {
     func readListener(_ document: Document) {
         guard let address = Self.address(document["address"]) else {
-            remarks.add(.missing, "listener", at: place(document.line), "it has no address that Apus could listen on")
+            remarks.add(.missing, "listener", at: place(document.line), "no supported listen address")
             return
         }
         var comments = account(document, "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
-            let advice = "it is left out: write one with protocol: udp, or http3: true for the listener with TLS"
+            let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
             comments.append(remarks.add(.missing, "listener for UDP", at: place(document.line), advice))
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
@@ -46,14 +46,14 @@ extension EnvoyImport {
                     }
                     if let clusters = config["cluster"]?.text ?? shares.first?["name"]?.text {
                         let when = Expression.all([Self.names(names, .serverName), others]).resolvedAlone
-                        // No route for connections can ask for a certificate.
+                        // TCP routes cannot match on a client certificate.
                         steps.append(.route(when, guards.isEmpty ? .pool(Naming.name(clusters)) : .status(403)))
                     }
                 case "rbac", "ext_authz", "client_ssl_auth", "wasm":
-                    steps += refused(filter, "write routes with match.client for the clients that may connect")
+                    steps += refused(filter, "add routes with match.client for the clients that may connect")
                 default:
                     let text = filter["name"]?.text ?? "filter"
-                    comments.append(remarks.add(.missing, text, at: place(filter.line), "has no counterpart"))
+                    comments.append(remarks.add(.missing, text, at: place(filter.line), "has no equivalent"))
                     if steps.isEmpty { listener.kind = .tcp }
                 }
             }
@@ -62,7 +62,7 @@ extension EnvoyImport {
             listener.settings["accept_proxy"] = [
                 "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7",
             ]
-            comments.append("accept_proxy: name the addresses of the front, which Envoy did not ask for.")
+            comments.append("accept_proxy: list your downstream proxies here; Envoy needed no such list.")
         }
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
@@ -78,7 +78,7 @@ extension EnvoyImport {
             || chains.contains { $0["use_proxy_proto"]?.isTrue ?? false }
     }
 
-    /// Other conditions on connections than the names that clients ask for.
+    /// The filter chain's match conditions other than SNI.
     private func others(_ match: Document?) -> Expression {
         let parts = (match?.entries ?? []).compactMap { entry -> Expression? in
             switch entry.key {
@@ -92,7 +92,7 @@ extension EnvoyImport {
                 }
                 return .condition(.client, networks.map { .exact(Network.written($0)) })
             default:
-                remarks.add(.unserved, entry.key, at: place(entry.line), "write a listener for it")
+                remarks.add(.unserved, entry.key, at: place(entry.line), "add a listener for it")
                 return .unknown(entry.key)
             }
         }
@@ -109,7 +109,9 @@ extension EnvoyImport {
         return text.hasSuffix("*") ? Pattern(kind: .prefix, text: String(text.dropLast())) : .exact(text)
     }
 
-    /// Reads the certificates of a filter chain; returns whether its clients speak TLS.
+    /// Imports the certificates of a filter chain.
+    ///
+    /// Returns whether the chain uses TLS.
     private func readTLS(_ chain: Document, _ listener: inout Site.Listener) -> Bool {
         guard let context = chain.tlsContext else { return false }
         let common = context["common_tls_context"]
@@ -121,7 +123,7 @@ extension EnvoyImport {
             guard let certificate = pair["certificate_chain", "filename"]?.text,
                 let key = pair["private_key", "filename"]?.text
             else {
-                let advice = "write the certificate and its key to files, and their paths here"
+                let advice = "save the certificate and key to files and set their paths here"
                 listener.comments.append(remarks.add(.missing, "tls_certificates", at: place(pair.line), advice))
                 listener.settings.append(
                     [["certificate": "/etc/apus/\(listener.name).pem"]],
@@ -146,7 +148,7 @@ extension EnvoyImport {
             }
             if !isRequired { listener.settings["tls.client_certificates.mode"] = "optional" }
         } else if isRequired {
-            // The missing file keeps everybody out until it is there.
+            // Naming a missing file denies all clients until the file exists.
             listener.settings["tls.client_certificates.ca"] = .text("/etc/apus/\(listener.name)-clients.pem")
         }
         if common?["tls_params", "tls_minimum_protocol_version"]?.text == "TLSv1_3" {
@@ -155,7 +157,7 @@ extension EnvoyImport {
         return true
     }
 
-    /// What says which certificates count, also where it is a secret by name.
+    /// The certificate validation context, inline or from a named SDS secret.
     func validation(_ common: Document) -> Document? {
         let combined = common["combined_validation_context"]
         let secret = common["validation_context_sds_secret_config"] ?? combined?["validation_context_sds_secret_config"]
@@ -178,7 +180,7 @@ extension EnvoyImport {
         if manager["generate_request_id"]?.text != "false" {
             site.addDefaults(["request_id": "true"], to: &listener.settings)
         }
-        // Without a word Envoy passes on what clients say of themselves.
+        // By default Envoy passes the client's forwarding headers through.
         if !(manager["use_remote_address"]?.isTrue ?? false) { site.listensToFronts = true }
         for log in manager["access_log"]?.elements ?? [] {
             let config = log["typed_config"] ?? log["config"]
@@ -188,7 +190,7 @@ extension EnvoyImport {
                     .missing,
                     "log_format",
                     at: place(format.line),
-                    "write log.access.format; json has all there is"
+                    "set log.access.format; json includes every field"
                 )
             }
             let isOut = path == nil || path == "/dev/stdout"
@@ -215,7 +217,7 @@ extension EnvoyImport {
         return steps + hosts(routes, listener)
     }
 
-    /// The protocols that clients may change to; nil where nothing is said of them.
+    /// The allowed upgrade protocols, or nil if none are configured.
     static func upgrades(_ level: Document) -> Setting? {
         guard let all = level["upgrade_configs"]?.elements else { return nil }
         let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
@@ -230,7 +232,7 @@ extension EnvoyImport {
         case .structure, .key:
             if let config, EnvoyTable.parts[name] != nil { listener.comments += account(config, name) }
             if let passes = config?["pass_through_mode"], passes.isTrue {
-                remarks.add(.changed, "pass_through_mode", at: place(passes.line), "Apus answers 200 by itself")
+                remarks.add(.changed, "pass_through_mode", at: place(passes.line), "Apus responds with 200 itself")
             }
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
                 listener.settings["limits.body_size"] = .text(ForeignQuantity.written(bytes: size))
@@ -238,7 +240,7 @@ extension EnvoyImport {
             if let bucket = config?["token_bucket"],
                 let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
             {
-                let advice = "the limit holds for all requests, whatever share filter_enabled and filter_enforced name"
+                let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
                 remarks.add(.changed, "token_bucket", at: place(bucket.line), advice)
                 listener.settings["rate_limit.requests"] = .text(tokens)
                 listener.settings["rate_limit.per"] = bucket["fill_interval"]?.duration
@@ -269,7 +271,7 @@ extension EnvoyImport {
         case .missing(let advice): listener.comments.append(remarks.add(.missing, text, at: place(filter.line), advice))
         case nil:
             listener.comments.append(
-                remarks.add(.missing, text, at: place(filter.line), "has no counterpart that is known")
+                remarks.add(.missing, text, at: place(filter.line), "has no known equivalent")
             )
         }
         return []

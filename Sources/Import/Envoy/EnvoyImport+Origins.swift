@@ -1,22 +1,22 @@
 import ApusConfiguration
 
-// What pages of other origins may do.
+// Imports CORS policies.
 
 extension EnvoyImport {
-    /// The value of `cors` for a policy; nil where none of its origins can be written.
+    /// The `cors` setting for a policy, or nil if none of its origins can be expressed.
     func cors(_ policy: Document) -> Setting? {
         var origins: [String] = []
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
             let found = self.origins(of: match)
             if found.isEmpty {
-                remarks.add(.missing, "cors", at: place(match.line), "these origins may do nothing: write cors.origins")
+                remarks.add(.missing, "cors", at: place(match.line), "these origins are denied: set cors.origins")
             }
             for origin in found where !origins.contains(origin) { origins.append(origin) }
         }
         guard !origins.isEmpty else { return nil }
         var settings = Settings()
         settings["origins"] = origins.contains("*") ? ["*"] : .list(origins.map { .text($0) })
-        // Without a list Apus allows all, and Envoy what browsers send without asking.
+        // Without a list, Apus allows everything, but Envoy allows only CORS-safelisted values.
         let lists = [
             ("allow_methods", "methods", "GET, HEAD, POST"), ("allow_headers", "headers", "accept"),
             ("expose_headers", "expose_headers", ""),
@@ -32,11 +32,13 @@ extension EnvoyImport {
         return .mapping(settings)
     }
 
-    /// The origins that a matcher takes, in Apus's form; none where that form would take others, too.
+    /// A matcher's origins in Apus syntax.
+    ///
+    /// Empty if the result would allow additional origins.
     private func origins(of match: Document) -> [String] {
         if let exact = (match["exact"] ?? match).text { return [exact] }
         if let prefix = match["prefix"]?.text {
-            // Envoy takes all origins where the text `*` matches.
+            // Envoy allows all origins if the matcher matches the string `*`.
             if ["", "*"].contains(prefix) { return ["*"] }
             return prefix.contains(#/^\w+:\/\/[\w.-]+:$/#) ? [prefix + "*"] : []
         }
@@ -46,17 +48,19 @@ extension EnvoyImport {
         guard let expression = match["safe_regex", "regex"]?.text else { return [] }
         let origins = OriginExpression.origins(of: expression)
         if !origins.isEmpty, expression.contains(#/[^\\]\.[^*+]/#) {
-            remarks.add(.changed, "cors", at: place(match.line), "a dot in an origin stands for a dot alone")
+            remarks.add(.changed, "cors", at: place(match.line), "a dot in an origin matches only a literal dot")
         }
         return origins
     }
 }
 
-/// Reads regular expressions that stand for a few origins.
+/// Expands a simple regex into the CORS origins that it matches.
 enum OriginExpression {
     private static let limit = 64
 
-    /// The origins, with `*` for any beginning of the host or for any port; none where they cannot be written so.
+    /// The origins, with `*` for any subdomain or port.
+    ///
+    /// Empty if the regex cannot be expressed this way.
     static func origins(of expression: String) -> [String] {
         var rest = expression.trimmingPrefix("^")
         if rest.hasSuffix("$") { rest.removeLast() }
@@ -70,7 +74,7 @@ enum OriginExpression {
         return origins.map { String($0.map { "@#".contains($0) ? "*" : $0 }) }
     }
 
-    /// The texts of alternatives, up to the end of their group.
+    /// Expands the alternatives up to the end of the current group.
     private static func choices(_ rest: inout Substring) -> [String]? {
         var done: [String] = []
         var texts = [""]
@@ -91,7 +95,7 @@ enum OriginExpression {
         return done + texts
     }
 
-    /// The texts of one character, one wildcard or one group.
+    /// Expands one character, wildcard or group.
     private static func part(_ rest: inout Substring) -> [String]? {
         if let wildcard = rest.prefixMatch(of: #/\.[*+]|(?:\\d|\[0-9\])[*+]/#)?.output {
             rest = rest[wildcard.endIndex...]

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Routes of virtual hosts.
+// Imports virtual hosts and their routes.
 
 extension EnvoyImport {
-    /// The steps for all virtual hosts, those with narrower domains first.
+    /// The steps for all virtual hosts, most specific domain first.
     func hosts(_ config: Document, _ listener: Site.Listener) -> [Step] {
         let hosts = config["virtual_hosts"]?.elements ?? []
         func rank(_ host: Document) -> Int {
@@ -53,12 +53,12 @@ extension EnvoyImport {
         } else {
             route = .status(501)
         }
-        // What comes last counts, and that is the outermost level unless Envoy is told otherwise.
+        // The last mutation wins. By default Envoy applies the outermost level last.
         let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
         for level in isInnerLast ? [config, host, document] : [document, host, config] {
             fields(level, route.isForwarded, &route.settings)
         }
-        // An answer has one type, and that of its fields goes before Envoy's default.
+        // A configured Content-Type header overrides Envoy's default.
         let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
         if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
             route.target["respond.headers"] = nil
@@ -71,17 +71,17 @@ extension EnvoyImport {
         }
         route.comments = comments + route.comments
         route.origin = WrittenRoute.Origin(directive: "route", place: place(document.line))
-        // Where the rest of a path is a group, a prefix may end within a segment, as in Envoy.
+        // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
         let when = condition(document["match"], endsAnywhere: route.meaning.groups != nil)
         if when.hasUnknown, !route.refuses {
-            let advice = "its match has no counterpart: write a route"
+            let advice = "its match has no equivalent: add a route"
             let comment = remarks.add(.unserved, "match", at: place(document.line), advice)
             return .route(when, .unserved(comment))
         }
         return asking(route, when: when, levels: [document, host, config])
     }
 
-    /// Names what a host or a route says to filters, but for CORS, tokens and guards that it switches off.
+    /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
     private func tellFilters(of level: Document) {
         for entry in level["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
@@ -92,14 +92,16 @@ extension EnvoyImport {
                 .missing,
                 entry.key,
                 at: place(entry.line),
-                "the listener's settings hold for these routes, too"
+                "the listener's settings also apply to these routes"
             )
         }
     }
 
     // MARK: Conditions
 
-    /// The requests that a `match` is for; `endsAnywhere`: whether a prefix may end within a segment.
+    /// Translates a route's `match`.
+    ///
+    /// With `allowsPartialSegment`, a prefix may end mid-segment.
     func condition(_ match: Document?, endsAnywhere: Bool) -> Expression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
@@ -118,7 +120,7 @@ extension EnvoyImport {
         }
         for header in match["headers"]?.elements ?? [] {
             guard let patterns = Self.wanted(header), let name = header["name"]?.text else {
-                remarks.add(.missing, "headers", at: place(header.line), "write match.headers")
+                remarks.add(.missing, "headers", at: place(header.line), "set match.headers")
                 parts.append(.unknown("headers"))
                 continue
             }
@@ -137,7 +139,7 @@ extension EnvoyImport {
         return .all(parts)
     }
 
-    /// The patterns of a matcher for a header field or a parameter; nil when Apus has no such comparison.
+    /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
     static func wanted(_ matcher: Document) -> [Pattern]? {
         let text = matcher["string_match"] ?? matcher
         let ignoresCase = text["ignore_case"]?.isTrue ?? false
@@ -170,7 +172,7 @@ extension EnvoyImport {
                     .missing,
                     other.key,
                     at: place(other.line),
-                    "write a route for each share, or let the backend do it"
+                    "add a route for each weighted cluster, or handle this in the backend"
                 )
             }
             return ["pool": .text(Naming.name(name)), "weight": .text(share["weight"]?.text ?? "1")]
@@ -216,13 +218,13 @@ extension EnvoyImport {
         return route
     }
 
-    /// The name of a map that has the path in which what an expression matches is replaced, and the rest stays.
+    /// Generates a map that applies a regex substitution to the path, and returns its name.
     private func map(replacing expression: String, with target: String, line: Int) -> String {
         let isAtStart = expression.hasPrefix("^")
         if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
             remarks.add(.changed, "regex_rewrite", at: place(line), "only the first match in a path is replaced")
         }
-        // What stands before the match is the first group.
+        // Group 1 captures the text before the match.
         let shift = isAtStart ? 0 : 1
         let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
         let rest = "${\(ExpressionGroups.count(in: expression) + shift + 1)}"
@@ -238,7 +240,7 @@ extension EnvoyImport {
         if let name = policy["query_parameter", "name"]?.text { hashKeys[pool] = .text("${query:\(name)}") }
     }
 
-    /// A share as whole per cent, at least one.
+    /// Converts a fractional percent to a whole percentage of at least 1.
     private static func percent(_ share: Document) -> Setting? {
         let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
         guard let unit = units[share["denominator"]?.text ?? "HUNDRED"],
@@ -259,7 +261,7 @@ extension EnvoyImport {
             case "retriable-status-codes":
                 reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
             default:
-                remarks.add(.missing, "retry_on: \(reason)", at: place(policy.line), "it is no reason to try again")
+                remarks.add(.missing, "retry_on: \(reason)", at: place(policy.line), "unsupported retry condition")
             }
         }
         var settings = Settings()

@@ -1,15 +1,15 @@
 import ApusConfiguration
 
-// `jwt_authn`: its rules say which requests need a token, and whose.
+// Imports `jwt_authn`, whose rules select the requests that need a JWT and its provider.
 
 extension EnvoyImport {
-    /// The step for a route, which is repeated for each rule that its requests may meet.
+    /// The step for a route, repeated for each JWT rule that may apply.
     ///
-    /// `levels`: The route and what is around it; the first one that says something of tokens goes before the rules.
+    /// `levels`: The route and its ancestors. The first with a JWT setting overrides the rules.
     func asking(_ route: WrittenRoute, when: Expression, levels: [Document]) -> Step {
         guard let tokens else { return .route(when, route) }
         var route = route
-        // What a client says by the name of the field for a token's contents must not count.
+        // Clients must not be able to spoof the JWT payload header.
         let providers = tokens["providers"]?.entries.map(\.document) ?? []
         for name in providers.compactMap({ $0["forward_payload_header"]?.text }) where route.isForwarded {
             route.settings.append([.text(name)], to: ["request_headers", "remove"])
@@ -22,10 +22,10 @@ extension EnvoyImport {
         for rule in tokens["rules"]?.elements ?? [] {
             let wanted = requirement(of: rule)
             let prefix = rule["match", "prefix"]?.text
-            // A rule that lets everybody in is for no other path than it was.
+            // A rule that requires no token must match exactly the same paths as in Envoy.
             let applies = condition(rule["match"], endsAnywhere: wanted == nil && prefix != "/")
             guard !applies.hasUnknown else {
-                steps.append(.route(applies, refusal(rule, "its match has no counterpart: write routes with jwt")))
+                steps.append(.route(applies, refusal(rule, "its match has no equivalent: add routes with jwt")))
                 continue
             }
             steps.append(.route(applies, wanted.map { asking(route, for: $0) } ?? route))
@@ -33,31 +33,33 @@ extension EnvoyImport {
         return .group(when, steps + [.route(.constant(true), route)])
     }
 
-    /// What a rule asks of requests, or the name where nothing has it; nil where it asks nothing.
+    /// A rule's requirement, its name if the name is undefined, or nil if the rule requires nothing.
     private func requirement(of rule: Document) -> Document? {
         let name = rule["requirement_name"]
         let wanted = name.map { tokens?["requirement_map"]?[$0.text ?? ""] ?? $0 } ?? rule["requires"]
         return wanted.flatMap { $0.text == nil && $0.entries.isEmpty ? nil : $0 }
     }
 
-    /// The route for requests that need the token of one provider; any other requirement refuses them.
+    /// Makes the route require a JWT from one provider.
+    ///
+    /// Any other kind of requirement denies all requests.
     private func asking(_ route: WrittenRoute, for wanted: Document) -> WrittenRoute {
         let choice = wanted["provider_and_audiences"] ?? wanted
         guard let provider = choice["provider_name"]?.text.flatMap({ tokens?["providers"]?[$0] }) else {
-            return refusal(wanted, "a route asks for the token of one provider: write jwt for it")
+            return refusal(wanted, "a route supports only one JWT provider: set jwt on the route")
         }
         if let narrow = provider.entries.first(where: { Self.conditionsOnTokens.contains($0.key) }) {
             return refusal(
                 narrow.document,
-                "\(narrow.key) has no counterpart: write jwt, and let the backend look at it"
+                "\(narrow.key) has no equivalent: set jwt and check this in the backend"
             )
         }
         guard let settings = Self.settings(of: provider, audiences: choice["audiences"] ?? provider["audiences"]) else {
-            return refusal(provider, "write the keys to a file, and its path under jwt.jwks_file")
+            return refusal(provider, "save the keys to a file and set jwt.jwks_file")
         }
         var route = route
         route.comments += account(provider, "provider")
-        let difference = "redirects, and requests that no route takes, are answered without asking for a token"
+        let difference = "redirects and unmatched requests do not require a token"
         remarks.add(.changed, "jwt_authn", at: place(tokens?.line ?? provider.line), difference)
         guard route.target["redirect"] == nil else { return route }
         route.settings["jwt"] = .mapping(settings)
@@ -67,7 +69,7 @@ extension EnvoyImport {
         return route
     }
 
-    /// Fields of a provider that turn away tokens which Apus would take.
+    /// Provider options that reject tokens which Apus would accept.
     private static let conditionsOnTokens: Set = ["subjects", "require_expiration", "max_lifetime"]
 
     /// The value of `jwt` for a provider; nil where its keys are neither in a file nor at a URL.
@@ -82,7 +84,7 @@ extension EnvoyImport {
         settings["leeway"] = provider["clock_skew_seconds"]?.text.map { .text("\($0)s") }
         settings["cookie"] = provider["from_cookies"]?.elements.first?.text.map { .text($0) }
         settings["query"] = provider["from_params"]?.elements.first?.text.map { .text($0) }
-        // Envoy looks there, too, where no place is named.
+        // Envoy also checks this query parameter if no token location is configured.
         if !provider.entries.contains(where: { $0.key.hasPrefix("from_") }) { settings["query"] = "access_token" }
         for claim in provider["claim_to_headers"]?.elements ?? [] {
             guard let field = claim["header_name"]?.text, let name = claim["claim_name"]?.text else { continue }

@@ -3,23 +3,26 @@ import ApusConfiguration
 extension Document {
     /// The value at a path of keys.
     subscript(path: String...) -> Document? { path.reduce(Optional(self)) { $0?[$1] } }
-    /// The elements of a list; any other value is its own only element.
+    /// The elements of a list.
+    ///
+    /// Any other value is treated as a list of one.
     var elements: [Document] { if case .list(let elements) = value { elements } else { [self] } }
     /// The entries of a mapping; none for anything else.
     var entries: [Entry] { if case .mapping(let entries) = value { entries } else { [] } }
-    /// The settings for a filter, whose name may stand behind others; nil for none.
+    /// A filter's configuration, looked up by the last component of its dotted name.
     func filter(_ name: String) -> Document? {
         entries.first { $0.key.split(separator: ".").last.map(String.init) == name }?.document
     }
-    /// The settings for TLS of a chain of filters or of a cluster, by any of their names.
+    /// The TLS context of a filter chain or cluster, under its current or deprecated key.
     var tlsContext: Document? {
         if self["transport_socket", "name"]?.text?.hasSuffix("raw_buffer") ?? false { return nil }
         return self["transport_socket", "typed_config"] ?? self["tls_context"]
             ?? self["hidden_envoy_deprecated_tls_context"]
     }
-    /// Whether it is `true`.
     var isTrue: Bool { text == "true" }
-    /// A cluster with the health check that stands beside it: text that was copied from a page may have lost its indentation.
+    /// The cluster with stray health check keys moved under `health_checks`.
+    ///
+    /// YAML copied from a web page may have lost its indentation.
     fileprivate var withIndentedCheck: Document {
         guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
             self["interval"] != nil
@@ -46,28 +49,30 @@ extension Document {
         ]
         return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
     }
-    /// The same time in Apus's form; nil for zero and for anything that is no time.
+    /// The duration in Apus syntax, or nil if it is zero or invalid.
     var duration: Setting? { milliseconds.flatMap(ForeignQuantity.written) }
 }
 
-/// Reads the files of Envoy.
+/// Imports Envoy configuration files.
 final class EnvoyImport {
     let remarks: Remarks
-    /// What has been read so far.
+    /// The configuration imported so far.
     var site = Site()
     /// The file that is being read.
     private var file = ""
-    /// Maps that texts need.
+    /// Maps generated for use in templates.
     let made = MadeMaps()
-    /// Certificates and authorities by the names that listeners and clusters have for them.
+    /// Static secrets (certificates and CAs) by name.
     private(set) var secrets: [String: Document] = [:]
-    /// How long a request may be silent where its route does not say so.
+    /// The default idle timeout for routes that set none.
     var streamTime: Setting?
     /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
     var tokens: Document?
-    /// Whether these routes have the filter without which Envoy looks at no policy for other origins.
+    /// Whether the CORS filter is enabled.
+    ///
+    /// Without it, Envoy ignores CORS policies.
     var hasCORS = false
-    /// The `hash_key` that the routes to a cluster ask for, by the name of its pool.
+    /// The `hash_key` from the routes' hash policy, by pool name.
     var hashKeys: [String: Setting] = [:]
 
     init(remarks: Remarks) { self.remarks = remarks }
@@ -85,8 +90,8 @@ final class EnvoyImport {
         site.tellDifferences(of: "Envoy")
         if site.listeners.contains(where: { $0.kind == .http }) {
             site.comments += [
-                "Backends and clients get no fields x-envoy-*.",
-                "timeouts.response is for the beginning of an answer; to Envoy a timeout was for all of it.",
+                "No x-envoy-* headers are sent to backends or clients.",
+                "timeouts.response ends when the response starts; Envoy's timeout covered the whole response.",
             ]
         }
         for index in site.pools.indices {
@@ -99,9 +104,9 @@ final class EnvoyImport {
 
     private func read(_ document: Document) {
         if case .list(let elements) = document.value { return elements.forEach(read) }
-        // What a management server would say, as a file.
+        // An xDS response stored in a file.
         if let resources = document["resources"] { return resources.elements.forEach(read) }
-        // The document may be a part of a file: a listener, a cluster, or a part of these.
+        // The document may be a snippet: a listener, a cluster, or part of one.
         if document["filter_chains"] != nil { return readListener(document) }
         let parts = ["load_assignment", "health_checks", "lb_policy", "outlier_detection", "circuit_breakers", "hosts"]
         if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
@@ -115,11 +120,12 @@ final class EnvoyImport {
         for listener in resources["listeners"]?.elements ?? [] { readListener(listener) }
     }
 
-    /// The place of a line in the current file.
+    /// The position of a line in the current file.
     func place(_ line: Int) -> Place { Place(file: file, line: line) }
 
-    /// Reports the fields of a message and of its parts that are not simply carried over; returns the comments to write in
-    /// their place.
+    /// Recursively reports the message's fields that are not imported exactly.
+    ///
+    /// Returns comments for the output.
     func account(_ document: Document, _ message: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
             let rule = EnvoyTable.rule(for: entry.key, of: message)
@@ -131,7 +137,7 @@ final class EnvoyImport {
         }
     }
 
-    /// An address in Apus's form, and its port.
+    /// An address in Apus syntax, and its port.
     static func address(_ document: Document?) -> (text: String, port: Int?)? {
         let socket = document?["socket_address"] ?? document?["address", "socket_address"]
         if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {

@@ -1,14 +1,14 @@
 /// An address of a `frontend` or a `listen`.
 struct HAProxyBind {
-    /// The address as Apus writes it.
+    /// The address in Apus syntax.
     var address: String
-    /// Its port; nil for a Unix socket.
+    /// The port, or nil for a Unix socket.
     var port: Int?
     private(set) var options: [String: [String]] = [:]
-    /// Options that have none.
+    /// Options without a value.
     private(set) var flags: Set<String> = []
 
-    /// Options that are not carried over.
+    /// Options that are not imported.
     private(set) var unknown: [(option: String, rule: Rule?)] = []
 
     /// The addresses of a `bind` line, or of the words after a section's name.
@@ -65,6 +65,6 @@ struct HAProxyBind {
         }
     }
 
-    /// Whether its clients speak TLS.
+    /// Whether the bind uses TLS.
     var isSecure: Bool { flags.contains("ssl") }
 }

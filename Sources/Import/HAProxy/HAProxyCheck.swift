@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// The health check of a section.
 struct HAProxyCheck {
-    /// The keys of `health_check`; nil where no server is checked.
+    /// The `health_check` settings, or nil if no server is checked.
     private(set) var settings: Settings?
 
     init(_ section: HAProxySection, servers: [HAProxyServer], remarks: Remarks) {
@@ -17,14 +17,14 @@ struct HAProxyCheck {
         let time = { (name: String) in server.options[name].flatMap { Conversion.milliseconds.value([$0]) } }
         settings["interval"] = time("inter")
         settings["timeout"] = section.last("timeout check").flatMap { Conversion.milliseconds.value($0.arguments) }
-        // Without a time of its own, a check may take as long as the next one is away.
+        // The timeout defaults to the check interval.
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
         settings["unhealthy_threshold"] = server.options["fall"].map { .text($0) }
         readPort(server, &settings, remarks)
         for option in ["fastinter", "downinter"] where server.options[option] != nil {
             let text = "\(option) of server \(server.name)"
-            remarks.add(.changed, text, at: server.line.place, "backends that are down are asked as often as others")
+            remarks.add(.changed, text, at: server.line.place, "unhealthy backends are checked at the normal interval")
         }
         for other in servers where other.isChecked && other.checks != server.checks {
             let text = "check of server \(other.name)"
@@ -33,10 +33,10 @@ struct HAProxyCheck {
         self.settings = settings
     }
 
-    /// Reads where a server is asked, and whether by TLS.
+    /// Imports the check's address, port and TLS options.
     private func readPort(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: Remarks) {
         if let host = server.options["addr"] {
-            let advice = "the backend's own address is asked"
+            let advice = "health checks use the backend's address"
             remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.place, advice)
         }
         let own = server.address.split(separator: ":").last.map(String.init)
@@ -45,12 +45,12 @@ struct HAProxyCheck {
             return askForConnection(server, &settings, remarks)
         }
         settings["port"] = .text(port)
-        // What listens on another port is asked without TLS.
+        // Checks on a different port do not use TLS.
         if server.flags.contains("check-ssl") { askForConnection(server, &settings, remarks) }
     }
 
     private func askForConnection(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: Remarks) {
-        let advice = "backends are asked for a connection only, since requests reach them without TLS"
+        let advice = "health checks only open a connection, because the pool does not use TLS"
         remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.place, advice)
         for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
         settings["type"] = "tcp"
@@ -100,7 +100,7 @@ struct HAProxyCheck {
             let value = words.dropFirst().joined(separator: " ")
             switch words.first {
             case _ where line.arguments.contains("!"):
-                remarks.add(.missing, line.text, at: line.place, "write health_check.expect with what has to be there")
+                remarks.add(.missing, line.text, at: line.place, "set health_check.expect to the required content")
             case "status":
                 let statuses = value.split(separator: ",").map { Setting.text(String($0)) }
                 settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses)
@@ -109,17 +109,17 @@ struct HAProxyCheck {
             case "rstatus":
                 let digit = value.drop { !$0.isNumber }.prefix(1)
                 settings["expected_statuses"] = .text("\(digit)00-\(digit)99")
-            default: remarks.add(.missing, line.text, at: line.place, "write health_check.expect")
+            default: remarks.add(.missing, line.text, at: line.place, "set health_check.expect")
             }
         }
     }
 
-    /// `tcp-check send` and `expect`: what is sent, and the last answer.
+    /// Imports `tcp-check send` and the last `tcp-check expect`.
     private static func readBytes(_ section: HAProxySection, _ settings: inout Settings, _ remarks: Remarks) {
         let expected = section.all("tcp-check expect")
         guard let last = expected.last else { return }
         guard let answer = bytes(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
-            remarks.add(.changed, last.text, at: last.place, "backends are asked for a connection only")
+            remarks.add(.changed, last.text, at: last.place, "health checks only open a connection")
             return
         }
         let sent = section.lines.filter { $0.name.hasPrefix("tcp-check send") }.compactMap { line in
@@ -128,11 +128,13 @@ struct HAProxyCheck {
         if !sent.isEmpty { write(sent, to: "send", &settings) }
         write(answer, to: "expect", &settings)
         for other in expected.dropLast() {
-            remarks.add(.changed, other.text, at: other.place, "the last answer alone counts")
+            remarks.add(.changed, other.text, at: other.place, "only the last expect rule is used")
         }
     }
 
-    /// The bytes that words of such a line mean; nil for an expression.
+    /// Decodes the payload of a `tcp-check` line.
+    ///
+    /// Returns nil for a regex.
     private static func bytes(_ words: ArraySlice<String>, as kind: String) -> [UInt8]? {
         let text = words.joined(separator: " ")
         switch kind {

@@ -1,17 +1,21 @@
 import ApusConfiguration
 
-/// Reads HAProxy's conditions, which consist of named ACLs and of tests in braces.
+/// Parses HAProxy conditions, which combine named ACLs and anonymous ACLs in braces.
 struct HAProxyConditions {
     let remarks: Remarks
-    /// Reads a file of patterns; nil when there is none.
+    /// Reads a pattern file.
+    ///
+    /// Returns nil if it is missing.
     let lines: (String) -> [String]?
-    /// Gets the maps that conditions need.
+    /// Collects the maps generated for conditions.
     let maps: HAProxyMaps
-    /// The section's ACLs by name; of several lines with one name one has to hold.
+    /// The section's ACLs by name.
+    ///
+    /// Lines with the same name are ORed.
     private var named: [String: [[String]]] = [:]
     /// Where the section begins.
     private let place: Place
-    /// Whether the section passes connections on as they are.
+    /// Whether the section is in TCP mode.
     private let isStream: Bool
 
     init(
@@ -90,7 +94,7 @@ struct HAProxyConditions {
     private func test(_ words: [String]) -> Expression {
         guard let first = words.first else { return .unknown("") }
         if let variable = words.lazy.compactMap({ $0.firstMatch(of: #/\$\{env:(\w+).*?\}/#)?.output.1 }).first {
-            remarks.add(.missing, "$\(variable)", at: place, "conditions need its value: set it, and import again")
+            remarks.add(.missing, "$\(variable)", at: place, "a condition uses this variable: set it and import again")
             return .unknown(words.joined(separator: " "))
         }
         var fetch = HAProxyFetch(first)
@@ -114,7 +118,9 @@ struct HAProxyConditions {
             ?? mapped(fetch, values, ignoresCase: ignoresCase) ?? .unknown(words.joined(separator: " "))
     }
 
-    /// The expression for a property that does not depend on what Apus's matches have; nil for any other property.
+    /// Translates the sample fetches that need special handling.
+    ///
+    /// Returns nil for all others.
     private func fact(_ fetch: HAProxyFetch, _ values: [String]) -> Expression? {
         let isNo = ["0", "false"].contains(values.first)
         switch fetch.name {
@@ -126,7 +132,7 @@ struct HAProxyConditions {
             return isNo ? .not(speaks) : speaks
         case "req.proto_http", "req_proto_http":
             return isStream ? .not(.condition(.hello, [.anything])) : .constant(true)
-        // What SSH says first is no TLS.
+        // Approximate a test for the SSH banner as "not TLS".
         case "payload",
             "req.payload" where isStream:
             let isSSH = values.allSatisfy { $0.hasPrefix("SSH-") || $0.lowercased().hasPrefix("5353482d") }
@@ -134,7 +140,7 @@ struct HAProxyConditions {
         case "req_len", "req.len": return .constant(!isNo)
         case "always_true", "wait_end": return .constant(!isNo)
         case "always_false": return .constant(isNo)
-        // Whoever has a certificate that does not count is turned away.
+        // Clients with an invalid certificate have already been rejected.
         case "ssl_c_verify": return .constant(isNo)
         case "ssl_c_used", "ssl_fc_has_crt":
             let isUsed = Expression.condition(.header("x-forwarded-client-cert"), [.anything])
@@ -144,16 +150,16 @@ struct HAProxyConditions {
         }
     }
 
-    /// A condition on how many servers are up, as it is while they are.
+    /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
     private func live(_ fetch: HAProxyFetch, _ values: [String]) -> Expression {
-        let advice = "holds as it does while backends are up; name others with backup: true for the time when none is"
+        let advice = "evaluated as if backends are up; for failover, add backends with backup: true"
         remarks.add(.changed, "\(fetch.name)(\(fetch.argument)) \(values.joined(separator: " "))", at: place, advice)
         let wantsFew =
             ["lt", "le"].contains(values.first) || values.last == "0" && !["gt", "ge"].contains(values.first)
         return .constant(!wantsFew)
     }
 
-    /// A condition on a text for which matches have no key: a map compares it.
+    /// Uses a generated map to test a sample that routes cannot match directly.
     private func mapped(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> Expression? {
         let method = fetch.method ?? "str"
         var fetch = fetch
@@ -175,20 +181,20 @@ struct HAProxyConditions {
     }
 
     private func condition(_ fetch: HAProxyFetch, _ values: [String], ignoresCase: Bool) -> Expression? {
-        // How many fields of a name there are tells whether there is one.
+        // A header count is often just a presence test.
         if ["req.hdr_cnt", "hdr_cnt"].contains(fetch.name) {
             let isNone = ["0"] == values || ["eq", "0"] == values || ["lt", "1"] == values
             let name = fetch.argument.lowercased()
-            // A request that opens a WebSocket has each of its fields once.
+            // A WebSocket handshake contains each of its headers once.
             let isOnce = name.hasPrefix("sec-websocket-") && [["1"], ["eq", "1"]].contains(values)
             let isAny = isOnce || [["gt", "0"], ["ge", "1"]].contains(values)
             let field = Condition.Subject.header(name)
             return isNone ? .not(.condition(field, [.anything])) : isAny ? .condition(field, [.anything]) : nil
         }
         var known = fetch.subject
-        // A client that has ended its TLS here asks for the name again by Host.
+        // After TLS termination, the Host header repeats the SNI name.
         if known == .serverName, !isStream { known = .host }
-        // Only a beginning of a path with its query is one of the path.
+        // For a path with its query, only a prefix match can become a path match.
         if HAProxyText.withQuery.contains(fetch.name),
             fetch.method != "beg" || values.contains(where: { $0.contains("?") })
         {
@@ -198,7 +204,7 @@ struct HAProxyConditions {
         guard let subject = known ?? maps.name(of: fetch).map({ .map($0) }) else { return nil }
         if fetch.method == "found" { return .condition(subject, [.anything]) }
         if ["bool", "int", "len", "ip", "bin"].contains(fetch.method) { return nil }
-        // A client may send any address in a header field, so this does not tell where it is.
+        // A client can put any address in a header, so this is not a test of the client's IP.
         if fetch.name.hasSuffix("hdr_ip") { return nil }
         guard !values.isEmpty else { return .condition(subject, [.anything]) }
         if subject == .client { return .condition(.client, values.map { .exact(Network.written($0)) }) }
@@ -212,7 +218,7 @@ struct HAProxyConditions {
         return .condition(subject, patterns.map(Self.element))
     }
 
-    /// The pattern for a number of characters such as `gt 60`; nil for other comparisons.
+    /// The pattern for a length test such as `gt 60`, or nil for other tests.
     private static func length(_ fetch: HAProxyFetch, _ values: [String]) -> Pattern? {
         guard fetch.method == "len", values.count == 2, let count = Int(values[1]), count < 60_000 else { return nil }
         let quantifiers = [
@@ -222,13 +228,13 @@ struct HAProxyConditions {
         return quantifiers[values[0]].map { Pattern(kind: .whole, text: "." + $0) }
     }
 
-    /// Fields that are lists, of which HAProxy compares each element.
+    /// List-valued headers, which HAProxy compares element by element.
     private static let lists: Set = [
         "connection", "upgrade", "accept", "accept-encoding", "accept-language", "cache-control", "via",
         "x-forwarded-for",
     ]
 
-    /// The same pattern for an element of a list.
+    /// Adapts a pattern to match any element of a comma-separated list.
     private static func element(_ pattern: Pattern) -> Pattern {
         guard [.exact, .prefix].contains(pattern.kind) else { return pattern }
         let end = pattern.kind == .exact ? "" : "[^,]*"

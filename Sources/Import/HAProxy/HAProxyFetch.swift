@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// A sample fetch with converters, such as `path_beg` or `req.hdr(host),lower`: what an ACL compares.
 struct HAProxyFetch {
-    /// The name without the matching method that old names end with.
+    /// The fetch name without a legacy match suffix such as `_beg`.
     var name: String
     /// The text in the parentheses.
     var argument: String
@@ -44,17 +44,17 @@ struct HAProxyFetch {
         return parts
     }
 
-    /// Converters that take the port away from a host.
+    /// Converters that strip the port from a host.
     static let ofHosts: Set = ["field(1,:)", "host_only"]
 
-    /// The same property of a request in Apus's conditions; nil when these do not have it.
+    /// The equivalent request attribute in Apus, or nil if there is none.
     var subject: Condition.Subject? {
         let others = converters.filter { !["lower", "upper"].contains($0) }
         guard others.isEmpty || plain == .host && others.allSatisfy(Self.ofHosts.contains) else { return nil }
         return plain
     }
 
-    /// The property without what its converters make of it.
+    /// The request attribute, ignoring converters.
     private var plain: Condition.Subject? {
         let field = argument.split(separator: ",").first.map(String.init)?.lowercased() ?? ""
         switch name {

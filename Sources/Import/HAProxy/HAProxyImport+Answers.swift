@@ -1,22 +1,22 @@
 import ApusConfiguration
 
-// Pages for errors and compression.
+// Imports error pages and compression.
 
 extension HAProxyImport {
-    /// The folder of the error pages in Debian's package, which say the same as Apus's own.
+    /// The directory of Debian's stock error pages, which are equivalent to the built-in pages of Apus.
     private static let usualPages = "/etc/haproxy/errors/"
 
-    /// The settings for answers that follow from the lines of a section.
+    /// The error page and compression settings in a section's lines.
     func answers(_ lines: [HAProxyLine]) -> Settings {
         var settings = Settings()
         for line in lines where line.name == "errorfile" && line.arguments.count == 2 {
             let (status, path) = (line.arguments[0], line.arguments[1])
             guard !path.hasPrefix(Self.usualPages) else {
-                remarks.add(.unneeded, line.text, at: line.place, "Apus has pages of its own")
+                remarks.add(.unneeded, line.text, at: line.place, "Apus has built-in error pages")
                 continue
             }
             guard let code = Int(status), 400...599 ~= code, path.hasPrefix("/"), path.hasSuffix(".http") else {
-                let advice = "write a file whose name ends in .http or .html under error_pages"
+                let advice = "set error_pages to a file whose name ends in .http or .html"
                 remarks.add(.missing, line.text, at: line.place, advice)
                 continue
             }
@@ -32,9 +32,9 @@ extension HAProxyImport {
         return settings
     }
 
-    /// What clients get of a backend without servers: HAProxy's answer, or the page that stands in its place.
+    /// The response from a backend without servers: a 503, or its `errorfile`.
     ///
-    /// Such a page may have another status: many files serve a text in this way.
+    /// The file may have a different status; many configurations serve static text this way.
     func answer(without section: HAProxySection) -> WrittenRoute {
         let page = section.lines.last { $0.name == "errorfile" && $0.arguments.first == "503" }
         if let path = page?.arguments.last, let bytes = try? surroundings.bytes(of: path),
@@ -58,14 +58,14 @@ extension HAProxyImport {
         return route
     }
 
-    /// The cookie that tells who has been at a backend with one server, where conditions ask for its value; nil for other backends.
+    /// The persistence cookie of a single-server backend, if an ACL tests its value; otherwise nil.
     func mark(of section: HAProxySection) -> String? {
         guard let line = section.last("cookie"), line.arguments.contains("insert"), let name = line.arguments.first,
             cookieConditions.contains("(\(name))") || cookieConditions.contains("\(name)=")
         else { return nil }
         let servers = section.all("server").map { HAProxyServer($0, common: section.all("default-server")) }
         guard servers.count == 1, let value = servers[0].options["cookie"] else {
-            let advice = "it names no server here, so conditions on its value do not hold: write sticky.app_cookie"
+            let advice = "the cookie contains no server name, so ACLs on it never match: set sticky.app_cookie"
             remarks.add(.changed, line.text, at: line.place, advice)
             return nil
         }

@@ -3,7 +3,7 @@ import ApusConfiguration
 // `frontend` and `listen` sections become listeners: one for each address.
 
 extension HAProxyImport {
-    /// Reads the addresses on which clients connect, and where their requests go.
+    /// Imports a frontend's bind addresses and routing rules.
     func readFrontend(_ section: HAProxySection) {
         var binds = section.all("bind").flatMap { HAProxyBind.all($0.arguments) }
         // Old files have the address after the section's name.
@@ -15,7 +15,7 @@ extension HAProxyImport {
                 $0.name.hasPrefix("stats ") || $0.name == "http-request use-service"
             })
         {
-            let advice = "apus top, apus pools and the admin API tell this; nothing listens here"
+            let advice = "no listener is created; use apus top, apus pools or the admin API"
             site.comments.append(
                 remarks.add(.missing, "\(section.kind) \(section.name): \(stats.text)", at: stats.place, advice)
             )
@@ -60,12 +60,14 @@ extension HAProxyImport {
                 .missing,
                 "\(section.kind) \(section.name)",
                 at: section.place,
-                "it has no address that Apus could listen on"
+                "no supported listen address"
             )
         }
     }
 
-    /// Says what becomes of an option of a `bind`; a listener that would take more clients than before takes none.
+    /// Reports an unsupported `bind` option.
+    ///
+    /// If ignoring it would admit more clients, the listener denies all.
     private func tell(_ option: String, _ rule: Rule?, _ section: HAProxySection, _ listener: inout Site.Listener) {
         let text = "\(option) of bind \(listener.address)"
         guard let remark = Rule.remark(rule, text, [], at: section.all("bind").first?.place ?? section.place) else {
@@ -89,13 +91,13 @@ extension HAProxyImport {
         )
     }
 
-    /// Where requests go that no `use_backend` is for.
+    /// The steps for requests that match no `use_backend`.
     private func others(_ section: HAProxySection) -> [Step] {
         if let line = section.last("default_backend"), let name = line.arguments.first {
             return steps(toBackend: name, line)
         }
         guard section.hasServers else {
-            // No server is available to them.
+            // No server is available for these requests.
             return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
         }
         var route = WrittenRoute.pool(Self.pool(section.name))
@@ -110,8 +112,8 @@ extension HAProxyImport {
         for line in section.all("use_backend") {
             let when = rules.conditions.condition(of: line)
             guard !when.hasUnknown else {
-                // Nobody can say whose requests these are, so no other backend may get them.
-                let advice = "its condition has no counterpart: write a match"
+                // The matching requests are unknown, so they must not fall through to another backend.
+                let advice = "its condition has no equivalent: add a match"
                 routing.append(.route(when, .unserved(remarks.add(.unserved, line.text, at: line.place, advice))))
                 continue
             }
@@ -129,12 +131,14 @@ extension HAProxyImport {
         return steps
     }
 
-    /// The step in the place of a section's page with statistics: it has all paths that begin so, and no server gets them.
+    /// The step that replaces the stats page.
+    ///
+    /// It matches by prefix, so that these requests reach no server.
     private func statistics(of section: HAProxySection) -> [Step] {
         guard section.listenerKind == .http, let path = section.statistics,
             let line = section.last("stats uri") ?? section.statisticsLine
         else { return [] }
-        remarks.add(.unserved, line.text, at: line.place, "apus top, apus pools and the admin API tell this")
+        remarks.add(.unserved, line.text, at: line.place, "use apus top, apus pools or the admin API")
         var when = Expression.condition(.path, [Pattern(kind: .prefix, text: path)])
         // Without the parameter, `/?stats` would take every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
@@ -149,7 +153,7 @@ extension HAProxyImport {
         guard let backend = backends[name] else { return [.route(.constant(true), route)] }
         let rules = rules(backend)
         guard backend.hasServers else {
-            // As HAProxy answers while a backend has no server.
+            // Respond as HAProxy does for a backend without servers.
             return rules.steps(before: statistics(of: backend) + [.route(.constant(true), answer(without: backend))])
         }
         route.settings = answers(backend.own ?? [])
@@ -163,7 +167,7 @@ extension HAProxyImport {
         return rules.steps(before: statistics(of: backend) + chosen + [.route(.constant(true), route)])
     }
 
-    /// The pool with the only server that a `use-server` names; nil where there is none.
+    /// Creates a single-server pool for `use-server` and returns its name, or nil if the server is unknown.
     private func pool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
         guard let name = line.arguments.first,
             let server = backend.all("server").first(where: { $0.arguments.first == name }),
@@ -179,7 +183,7 @@ extension HAProxyImport {
 
     // MARK: Clients
 
-    /// `http-request set-src`: the client is whom a front names.
+    /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
     private func readFronts(of listener: inout Site.Listener, _ section: HAProxySection) {
         for line in section.all("option forwardfor") where line.arguments.contains("if-none") {
             site.listensToFronts = true
@@ -191,7 +195,7 @@ extension HAProxyImport {
                 .missing,
                 line.text,
                 at: line.place,
-                "fronts name clients by X-Forwarded-For: write trusted_proxies"
+                "the client IP is taken from X-Forwarded-For: set trusted_proxies"
             )
             return
         }
@@ -222,13 +226,13 @@ extension HAProxyImport {
             listener.settings["accept_proxy"] = .list(front.patterns.map { .text($0.text) })
         } else if bind.flags.contains("accept-proxy") || header != nil {
             listener.settings["accept_proxy"] = Site.usualFronts
-            listener.comments.append("accept_proxy: name the addresses of the front, which HAProxy did not ask for.")
+            listener.comments.append("accept_proxy: list your downstream proxies here; HAProxy needed no such list.")
         }
         guard bind.isSecure else { return }
         var certificates: [Setting] = []
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
             let file = path(certificate, "crt-base")
-            // A folder stands for all certificates in it.
+            // A directory means all the certificates in it.
             let inFolder = surroundings.paths(matching: file + "/*.pem")
             certificates += (inFolder.isEmpty ? [file] : inFolder).map { .text($0) }
         }

@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// Backends whose names are made of requests.
+// Imports `use_backend` rules whose backend name is computed from the request.
 
 extension HAProxyImport {
-    /// The backends that a line names, each with a condition: a map has several.
+    /// The backends that a line can select, each with its condition.
     ///
-    /// `others`: Where requests go for which there is no backend of the name.
+    /// `fallback`: The steps for requests whose computed name matches no backend.
     func backends(_ line: HAProxyLine, others: [Step]) -> [(Expression, [Step])] {
         guard let name = line.arguments.first else { return [] }
         guard name.contains("%[") else { return [(.constant(true), steps(toBackend: name, line))] }
@@ -16,7 +16,7 @@ extension HAProxyImport {
             )?.output,
             let subject = HAProxyFetch(String(match.2)).subject, let entries = lines(of: String(match.4))
         else {
-            let comment = remarks.add(.unserved, line.text, at: line.place, "write a route for each backend")
+            let comment = remarks.add(.unserved, line.text, at: line.place, "add a route for each backend")
             return [(.constant(true), [.route(.constant(true), .unserved(comment))])]
         }
         let kinds: [Substring: Pattern.Kind] = ["beg": .prefix, "end": .suffix, "reg": .expression, "sub": .part]
@@ -31,7 +31,7 @@ extension HAProxyImport {
         return routes + [(.constant(true), match.5.map { backend($0) } ?? others)]
     }
 
-    /// A route whose pool is looked up for each request, where all that differs between the backends is their servers.
+    /// A route that looks up its pool in a map per request, if the backends differ only in their servers.
     private func mapped(_ name: String, _ line: HAProxyLine) -> (Expression, [Step])? {
         guard let sample = name.wholeMatch(of: #/%\[(.+)\]/#)?.output.1,
             let map = maps.name(of: HAProxyFetch(String(sample))), let values = maps.values(of: map),
@@ -43,7 +43,7 @@ extension HAProxyImport {
         return (maps.all[map]?["default"] == nil ? isFound : .constant(true), [.route(.constant(true), route)])
     }
 
-    /// The same where a part of the request is a part of the name.
+    /// A route whose pool name includes a value from the request, if the backends differ only in their servers.
     private func composed(_ name: String, _ line: HAProxyLine) -> (Expression, [Step])? {
         guard let template = HAProxyText.template(name, maps),
             let parts = template.wholeMatch(of: #/([^$]*)\$\{map:([^}]+)\}([^$]*)/#)?.output
@@ -55,7 +55,7 @@ extension HAProxyImport {
         return (.condition(.map(String(parts.2)), [.anything]), [.route(.constant(true), route)])
     }
 
-    /// Whether a backend is nothing but its servers, under a name that Apus takes.
+    /// Whether a backend has only servers and its name is a valid pool name.
     private func isPlain(_ name: String, _ line: HAProxyLine) -> Bool {
         guard backends[name] != nil, Self.pool(name) == name,
             case .route(.constant(true), let route)? = steps(toBackend: name, line).first

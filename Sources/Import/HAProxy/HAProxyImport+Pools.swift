@@ -58,7 +58,7 @@ extension HAProxyImport {
         addServerTimes(section, servers, to: &pool.settings)
         for server in servers { readConnections(server, &pool) }
         if let other = servers.first(where: { $0.flags.contains("ssl") != servers[0].flags.contains("ssl") }) {
-            let advice = "backends of a pool all speak TLS, or none: write a pool for this one"
+            let advice = "a pool cannot mix TLS and plaintext backends: move this one to a separate pool"
             pool.comments.append(remarks.add(.changed, other.line.text, at: other.line.place, advice))
         }
         readEjection(servers, &pool)
@@ -75,7 +75,7 @@ extension HAProxyImport {
         site.pools[index] = pool
     }
 
-    /// Reads what live traffic tells of servers: in HAProxy nothing, unless it is told to `observe` them.
+    /// Imports passive health checks, which HAProxy runs only with `observe`.
     private func readEjection(_ servers: [HAProxyServer], _ pool: inout Site.Pool) {
         if servers.contains(where: { $0.options["on-marked-down"] == "shutdown-sessions" }) {
             pool.settings["on_down"] = "close"
@@ -118,7 +118,7 @@ extension HAProxyImport {
                 tls["ca"] = server.options["ca-file"].flatMap { $0.hasPrefix("@") ? nil : .text(path($0, "ca-base")) }
                 if tls["server_name"] == nil {
                     let advice =
-                        "its certificate must be for the host of its address: write tls.server_name for another"
+                        "the certificate must match the host in the address; set tls.server_name to override"
                     remarks.add(.changed, "ssl of server \(server.name)", at: server.line.place, advice)
                 }
             }
@@ -134,7 +134,7 @@ extension HAProxyImport {
         if server.flags.contains(where: { $0.hasPrefix("send-proxy-v2") }) { pool.settings["send_proxy"] = "v2" }
     }
 
-    /// A path, completed by the folder that a setting of `global` names.
+    /// Resolves a relative path against a base directory from the `global` section.
     func path(_ path: String, _ base: String) -> String {
         if path.hasPrefix("/") { return path }
         return (global.last(base)?.arguments.first ?? "/etc/haproxy") + "/" + path
@@ -165,7 +165,7 @@ extension HAProxyImport {
                     break
                 }
                 pool.comments.append(
-                    remarks.add(.changed, balance.text, at: balance.place, "backends take turns instead")
+                    remarks.add(.changed, balance.text, at: balance.place, "round robin is used instead")
                 )
             }
         }
@@ -182,16 +182,16 @@ extension HAProxyImport {
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
             case .header(let name): Self.hash("header", name, &pool)
             default:
-                pool.comments.append(remarks.add(.missing, stick.text, at: stick.place, "write sticky, or hash_key"))
+                pool.comments.append(remarks.add(.missing, stick.text, at: stick.place, "set sticky, or hash_key"))
             }
         }
     }
 
-    /// Says which options of `balance` make no difference here.
+    /// Reports the `balance` options that are ignored.
     private func readBalanceOptions(_ section: HAProxySection, _ pool: inout Site.Pool) {
         guard let balance = section.last("balance") else { return }
-        let parts = ["len": "the whole path counts", "depth": "the whole path counts"]
-            .merging(["check_post": "parameters in bodies do not count", "use_domain_only": "the whole host counts"]) {
+        let parts = ["len": "the whole path is hashed", "depth": "the whole path is hashed"]
+            .merging(["check_post": "body parameters are ignored", "use_domain_only": "the whole host is hashed"]) {
                 $1
             }
         for word in balance.arguments.dropFirst() {

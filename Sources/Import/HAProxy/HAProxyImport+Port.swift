@@ -1,14 +1,14 @@
 import ApusConfiguration
 
-// `dst_port`: HAProxy tells the port that it listens on, and `${port}` is the one that clients have asked.
+// HAProxy's `dst_port` is the listening port, whereas `${port}` is the port that the client requested.
 
 extension Site.Listener {
-    /// Writes the port itself where texts name it, unless it is what clients ask for without a word.
+    /// Replaces `${port}` in templates with the listening port, unless that is 80 or 443.
     mutating func nameOwnPort(_ port: Int?) {
         for index in routes.indices {
             let path = ["request_headers", "set", "X-Forwarded-Port"]
             guard let port, ![80, 443].contains(port) else {
-                // The node says so by itself.
+                // Apus sets this header automatically.
                 if routes[index].settings[path] == "${port}" { routes[index].settings[path] = nil }
                 continue
             }

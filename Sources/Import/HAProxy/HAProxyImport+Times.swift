@@ -1,11 +1,10 @@
 import ApusConfiguration
 
-// Timeouts: HAProxy has none by itself, and one stands in the place of another that is missing.
+// Imports timeouts. HAProxy has none by default, and some timeouts fall back to others.
 
 extension HAProxyImport {
     private static let forever: Setting = "24h"
 
-    /// How long clients of a section may take.
     func readClientTimes(_ section: HAProxySection, _ listener: inout Site.Listener) {
         let client = section.time("timeout client", "clitimeout")
         guard listener.kind == .http else {
@@ -21,7 +20,7 @@ extension HAProxyImport {
         site.addDefaults(["timeouts.body": Self.forever, "timeouts.idle": Self.forever], to: &listener.settings)
     }
 
-    /// How long nothing may pass on connections that a section passes on, by what is said of them and of their servers.
+    /// The idle timeout of a TCP section, derived from its client, server and tunnel timeouts.
     private func silence(_ section: HAProxySection, _ client: Int?) -> Int? {
         let names = (section.all("use_backend") + section.all("default_backend")).compactMap(\.arguments.first)
         let sections = section.hasServers ? [section] : names.compactMap { backends[$0] }
@@ -32,10 +31,10 @@ extension HAProxyImport {
         return times.contains(nil) ? nil : times.compactMap { $0 }.max() ?? client
     }
 
-    /// How long servers may take where a section does not say so.
+    /// Adds defaults for the server timeouts that the section does not set.
     func addServerTimes(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
         site.addDefaults(["timeouts.response": Self.forever, "timeouts.idle": Self.forever], to: &settings)
-        // As long as Linux tries.
+        // Matches the connect timeout of Linux.
         site.addDefaults(["timeouts.connect": "2m"], to: &settings)
         guard servers.contains(where: { $0.options["maxconn"] != nil }), let connect = settings["timeouts.connect"]
         else { return }
@@ -44,7 +43,7 @@ extension HAProxyImport {
 }
 
 extension HAProxySection {
-    /// The time that the last line with one of these keywords says.
+    /// The duration on the last line with one of these keywords.
     fileprivate func time(_ names: String...) -> Setting? {
         lines.last { names.contains($0.name) }.flatMap { Conversion.milliseconds.value($0.arguments) }
     }

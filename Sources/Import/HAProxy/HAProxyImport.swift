@@ -1,21 +1,21 @@
 import ApusConfiguration
 
-/// Reads the files of HAProxy.
+/// Imports HAProxy configuration files.
 final class HAProxyImport {
     let surroundings: any Surroundings
     let remarks: Remarks
-    /// What has been read so far.
+    /// The configuration imported so far.
     var site = Site()
-    /// Sections whose `backend` or `listen` has backends, by name.
+    /// The `backend` sections, and `listen` sections with servers, by name.
     var backends: [String: HAProxySection] = [:]
     var global = HAProxySection(kind: "global", name: "", arguments: [], place: Place(file: "", line: 1))
     /// The period for which each stick table measures rates, by the name of its section.
     var periods: [String: String] = [:]
     /// The users of each `userlist`, by its name.
     var users: [String: HAProxyUsers] = [:]
-    /// All conditions that look at cookies.
+    /// The text of all conditions that test cookies.
     private(set) var cookieConditions = ""
-    /// The maps that its texts and conditions need.
+    /// Maps generated for templates and conditions.
     private(set) lazy var maps = HAProxyMaps(
         lines: { [unowned self] in lines(of: $0) },
         isThere: { [unowned self] in (try? surroundings.bytes(of: $0)) != nil }
@@ -50,7 +50,7 @@ final class HAProxyImport {
                 continue
             }
             backends[section.name] = section
-            // What leads to a backend without servers is answered 503.
+            // Requests to a backend without servers get a 503.
             if section.hasServers || !hasFrontends { readPool(section) } else { site.comments += account(section) }
         }
         for section in sections where ["frontend", "listen"].contains(section.kind) { readFrontend(section) }
@@ -63,7 +63,7 @@ final class HAProxyImport {
             let text = "\(section.kind) \(section.name)"
             let advice =
                 section.kind == "peers"
-                ? "nodes of a cluster know one another by gossip: see apus-cluster(7)" : "has no counterpart"
+                ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
             site.comments.append(remarks.add(.missing, text, at: section.place, advice))
         }
         readSite(sections)
@@ -72,7 +72,7 @@ final class HAProxyImport {
         return site
     }
 
-    /// The sections, in which the lines of their `defaults` come first.
+    /// Prepends to each section the lines of its `defaults`.
     private func withDefaults(_ sections: [HAProxySection]) -> [HAProxySection] {
         var defaults: [HAProxyLine] = []
         var named: [String: [HAProxyLine]] = [:]
@@ -94,7 +94,7 @@ final class HAProxyImport {
         }
     }
 
-    /// The section with values of the environment in its conditions, as far as they are known here.
+    /// Expands the environment variables in a section's conditions, if they are set.
     private func withEnvironment(_ section: HAProxySection) -> HAProxySection {
         var section = section
         for (index, line) in section.lines.enumerated() {
@@ -111,9 +111,11 @@ final class HAProxyImport {
         return section
     }
 
-    // MARK: What is not carried over
+    // MARK: Unsupported directives
 
-    /// Reports a section's own lines that are not simply carried over; returns the comments to write in their place.
+    /// Reports the section's lines that are not imported exactly, except inherited ones.
+    ///
+    /// Returns comments for the output.
     func account(_ section: HAProxySection) -> [String] {
         let lines = section.own ?? section.lines
         return remarks.add(
@@ -121,7 +123,7 @@ final class HAProxyImport {
         )
     }
 
-    /// The keys of Apus that the table gives for the lines in force.
+    /// The Apus settings to which the directive table maps the section's lines.
     func keys(of owner: Rule.Owner, in section: HAProxySection) -> Settings {
         var settings = Settings()
         for line in section.lines {
@@ -145,7 +147,7 @@ final class HAProxyImport {
                 .absent,
                 path,
                 at: place,
-                "put it there and import again: conditions and maps need what is in it"
+                "conditions and maps need this file: copy it to this host and import again"
             )
             return nil
         }

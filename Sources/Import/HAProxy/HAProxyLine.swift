@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// A line of HAProxy's configuration.
 struct HAProxyLine: Hashable {
-    /// Its words, without quotes.
+    /// The line's words, unquoted.
     var words: [String]
     var place: Place
 
@@ -24,21 +24,20 @@ struct HAProxyLine: Hashable {
 struct HAProxySection {
     /// `frontend`, `backend` and so on.
     var kind: String
-    /// Its name; empty for `global`.
+    /// The section name; empty for `global`.
     var name: String
     /// All words after the kind.
     var arguments: [String]
-    /// The lines that apply to it: those of its `defaults`, then its own.
+    /// The lines inherited from `defaults`, followed by the section's own lines.
     var lines: [HAProxyLine] = []
-    /// Its own lines, if ``lines`` also has some of `defaults`.
+    /// The section's own lines, if ``lines`` includes inherited ones.
     var own: [HAProxyLine]?
-    /// Where it begins.
     var place: Place
 
-    /// A line that switches the page with statistics on, as each of its settings does.
+    /// A line that enables the stats page, as any `stats` setting does.
     var statisticsLine: HAProxyLine? { last("stats enable") ?? lines.first { $0.name.hasPrefix("stats ") } }
 
-    /// The path of the page with statistics; nil for none.
+    /// The path of the stats page, or nil if it is disabled.
     var statistics: String? {
         guard let uri = last("stats uri")?.arguments.first ?? (statisticsLine == nil ? nil : "/haproxy") else {
             return nil
@@ -46,7 +45,7 @@ struct HAProxySection {
         return String(uri.prefix { $0 != "?" && $0 != ";" })
     }
 
-    /// The section without the lines that a later `no` takes back.
+    /// The section without the lines that a later `no` cancels.
     var withoutTakenBack: Self {
         var section = self
         section.lines = []
@@ -59,7 +58,7 @@ struct HAProxySection {
         return section
     }
 
-    /// The section with what its variables were set to in their places; those that depend on conditions stay.
+    /// The section with variables replaced by their values, except those that are set conditionally.
     var withoutVariables: Self {
         var values: [String: String?] = [:]
         let changes = [
@@ -81,7 +80,6 @@ struct HAProxySection {
         return section
     }
 
-    /// Whether it names a server.
     var hasServers: Bool { lines.contains { $0.name == "server" || $0.name == "server-template" } }
 
     func all(_ name: String) -> [HAProxyLine] { lines.filter { $0.name == name } }
@@ -96,7 +94,7 @@ struct HAProxySection {
         var isLeftOut = false
         for (index, row) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             if rest.isEmpty { begin = index + 1 }
-            // After a backslash at its end the line is continued in the next one.
+            // A trailing backslash continues the line.
             if row.hasSuffix("\\"), !row.hasSuffix("\\\\") {
                 rest += row.dropLast() + " "
                 continue
@@ -125,7 +123,9 @@ struct HAProxySection {
         return sections.filter { !$0.kind.isEmpty || !$0.lines.isEmpty }
     }
 
-    /// The words of a line up to a comment, without quotes and escapes; variables of the environment are written as in Apus.
+    /// Splits a line into words, removing comments, quotes and escapes.
+    ///
+    /// Converts environment variables to Apus syntax.
     private static func words(of line: String) -> [String] {
         var words: [String] = []
         var word: String?
@@ -160,7 +160,7 @@ struct HAProxySection {
 }
 
 extension [HAProxyLine] {
-    /// The lines in the order in which HAProxy looks at rules, whatever their order in the file.
+    /// The lines in the order in which HAProxy evaluates rules, regardless of file order.
     var inOrderOfRules: Self {
         func rank(_ line: HAProxyLine) -> Int {
             switch line.name {

@@ -1,12 +1,12 @@
 import ApusConfiguration
 
-/// The maps of Apus that converters such as `map_beg(/etc/haproxy/paths.map)` become.
+/// Translates converters such as `map_beg(/etc/haproxy/paths.map)` into Apus maps.
 final class HAProxyMaps {
     let made = MadeMaps()
     var all: [String: Settings] { made.all }
     /// The lines of a map's file, without comments; nil where it cannot be read.
     private let lines: (String) -> [String]?
-    /// Whether a file is where its path says, and not beside the configuration.
+    /// Whether a file exists at its configured path, rather than next to the configuration.
     private let isThere: (String) -> Bool
 
     init(lines: @escaping (String) -> [String]?, isThere: @escaping (String) -> Bool) {
@@ -14,14 +14,14 @@ final class HAProxyMaps {
         self.isThere = isThere
     }
 
-    /// What a map is made of.
+    /// A parsed `map` converter.
     private struct Converter {
-        /// `str`, `beg` and so on.
+        /// The match method, such as `str` or `beg`.
         var method: String
         var path: String
         var otherwise: String?
 
-        /// Nil for a converter that is no map.
+        /// Returns nil if the converter is not a map.
         init?(_ text: String) {
             let form = #/map(?:_([a-z]+?))?(?:_(?:str|int|ip))?\(([^,)]+)(?:,([^)]*))?\)/#
             guard let match = text.wholeMatch(of: form) else { return nil }
@@ -31,7 +31,7 @@ final class HAProxyMaps {
         }
     }
 
-    /// The name of the map for a sample whose last converter is one; nil where Apus has no such map.
+    /// The name of the map for a fetch that ends in a map converter, or nil if it is unsupported.
     func name(of fetch: HAProxyFetch) -> String? {
         guard let last = fetch.converters.last, let converter = Converter(last), let lines = lines(converter.path)
         else { return nil }
@@ -56,20 +56,20 @@ final class HAProxyMaps {
         return made.name(of: settings, String(file.prefix { $0 != "." }))
     }
 
-    /// The table that compares as HAProxy does; nil for none.
+    /// The Apus map type for an HAProxy match method, or nil if there is none.
     private func kind(_ method: String, isHost: Bool, keys: [String]) -> String? {
         switch method {
         case "str": isHost && !keys.contains { $0.hasPrefix(".") || $0.contains("*") } ? "hosts" : "exact"
         case "beg": "prefix"
         case "reg": "regex"
         case "ip": "networks"
-        // Ends of hosts are wildcards where they begin with a dot.
+        // Host suffixes that start with a dot are wildcards.
         case "end", "dom": isHost && keys.allSatisfy { $0.hasPrefix(".") } ? "hosts" : nil
         default: nil
         }
     }
 
-    /// The values that a map can give; nil for a name of none.
+    /// The possible values of a map, or nil if the map is unknown.
     func values(of name: String) -> [String]? {
         guard let map = all[name] else { return nil }
         let table = ["exact", "hosts", "networks", "prefix", "regex"].lazy.compactMap { map[$0] }.first

@@ -1,9 +1,11 @@
 import ApusConfiguration
 
-// Rules for answers that go by their status or their fields.
+// Imports response rules that depend on the status or headers.
 
 extension HAProxyRules {
-    /// The rules for answers that a line becomes; nil for other lines.
+    /// Translates a line into `response_rules`.
+    ///
+    /// Returns nil if it is not such a rule.
     func answerRules(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
         guard line.name.hasPrefix("http-response ") || line.name.hasPrefix("http-after-response ") else { return nil }
         let kind = line.name.split(separator: " ").last.map(String.init) ?? ""
@@ -15,7 +17,7 @@ extension HAProxyRules {
             return nil
         }
         guard let match = match(conditions), let change = answerChange(kind, words) else {
-            remarks.add(.missing, line.text, at: line.place, "write response_rules for the routes")
+            remarks.add(.missing, line.text, at: line.place, "set response_rules for the routes")
             return []
         }
         var rule = change
@@ -25,7 +27,7 @@ extension HAProxyRules {
         return [Change(when: Expression.all(rest).resolvedAlone) { $0.append([setting], to: ["response_rules"]) }]
     }
 
-    /// What changes in an answer.
+    /// The modification that a rule makes to the response.
     private func answerChange(_ kind: String, _ words: [String]) -> Settings? {
         guard let first = words.first else { return nil }
         var change = Settings()
@@ -45,7 +47,9 @@ extension HAProxyRules {
         return change.isEmpty ? nil : change
     }
 
-    /// The `match` of a rule for conditions on answers; nil where one has no counterpart.
+    /// Translates response conditions into a rule's `match`.
+    ///
+    /// Returns nil if any is unsupported.
     private func match(_ conditions: [Expression]) -> Settings? {
         var match = Settings()
         for condition in conditions {
@@ -68,7 +72,9 @@ extension HAProxyRules {
         return match
     }
 
-    /// Statuses as Apus writes them: `404`, or `5xx` for `500:599` and `ge 500`; none where one is neither.
+    /// Statuses in Apus syntax: `404`, or `5xx` for `500:599` and `ge 500`.
+    ///
+    /// Empty if any cannot be expressed.
     private static func statuses(_ values: [String]) -> [String] {
         if ["ge 500", "gt 499"].contains(values.joined(separator: " ")) { return ["5xx"] }
         if values == ["ge", "400"] { return ["4xx", "5xx"] }

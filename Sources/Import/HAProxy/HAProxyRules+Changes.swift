@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Rules that change header fields and paths.
+// Imports header and path rewrite rules.
 
 extension HAProxyRules {
-    /// Fields that Apus sends by itself, each with the value that it has then.
+    /// Headers that Apus sets automatically, with their values.
     private static let ownFields = [
         "x-forwarded-for": "${client_ip}", "x-real-ip": "${client_ip}", "x-forwarded-host": "${host}",
         "x-forwarded-port": "${port}", "x-forwarded-proto": "${scheme}",
@@ -22,10 +22,10 @@ extension HAProxyRules {
         case "del-header", "rspdel", "rspidel", "reqdel", "reqidel": apply = removed(line, words)
         case "reqrep", "reqirep":
             if let words = Self.pathWords(words) { return path(line, words, when, replaces: true) }
-            // The old way to set another Host field.
+            // The legacy way to rewrite the Host header.
             let match = words.dropFirst().first?.wholeMatch(of: #/Host: (\S+)/#)
             guard let host = match.map({ String($0.output.1) }) else {
-                // What begins with the name of a field is none for the first line.
+                // A regex that starts with a header name does not target the request line.
                 guard let search = words.first, !search.contains(#/^\^?\(?[A-Za-z-]+:/#) else { return missing(line) }
                 return unserved(line, .all([when, Self.paths(of: search, ignoringCase: kind == "reqirep")]))
             }
@@ -41,7 +41,7 @@ extension HAProxyRules {
             guard let name = words.first, section.last("unique-id-format") != nil else { return nil }
             return [Change(when: .constant(true)) { $0[["request_headers", "set", name]] = "${request_id}" }]
         case "forwardfor":
-            // Another name for the field that tells the client's address.
+            // A custom name for the client IP header.
             guard let index = words.firstIndex(of: "header"), index + 1 < words.count else { return nil }
             let name = words[index + 1]
             return [Change(when: .constant(true)) { $0[["request_headers", "set", name]] = "${client_ip}" }]
@@ -51,26 +51,26 @@ extension HAProxyRules {
         guard let apply else { return nil }
         let isOfRequests = Self.direction(line) == "request_headers"
         let name = words.first?.trimmingSuffix(":") ?? ""
-        // Of what the node writes by itself nothing is left that a client has sent.
+        // Automatic headers already replace whatever the client sent.
         let isOwn = Self.ownFields[name.lowercased()] != nil
         let removal = isOfRequests && !isOwn && !name.isEmpty ? removed(line, [name]) : nil
         guard !when.hasUnknown else {
             _ = missing(line)
-            // What a client says by this name must not count in place of the value.
+            // Remove the header, so that clients cannot spoof it.
             return removal.map { [Change(when: .constant(true), apply: $0)] }
         }
         let isForAnswers = line.name.hasPrefix("http-after-response")
         return [Change(when: when.resolvedAlone, isForAnswers: isForAnswers, apply: apply, otherwise: removal)]
     }
 
-    /// The key for the fields that a rule changes: those of requests or of responses.
+    /// The setting that the rule changes: `request_headers` or `response_headers`.
     private static func direction(_ line: HAProxyLine) -> String {
         line.name.hasPrefix("http-request") || line.name.hasPrefix("req") ? "request_headers" : "response_headers"
     }
 
-    /// The change that sets or adds a field.
+    /// The change that sets or adds a header.
     ///
-    /// Nil for one that Apus sets by itself, and for one without a counterpart, which is reported.
+    /// Returns nil for an automatic header, and for an unsupported one, which is reported.
     private func written(_ line: HAProxyLine, _ words: [String], isAdded: Bool) -> ((inout Settings) -> Void)? {
         guard words.count > 1 else { return nil }
         let (name, direction) = (words[0].trimmingSuffix(":"), Self.direction(line))
@@ -81,11 +81,11 @@ extension HAProxyRules {
             return direction == "request_headers" && Self.ownFields[lower] == nil ? removed(line, [name]) : nil
         }
         if direction == "request_headers", Self.ownFields[lower] == value {
-            // This may be another port than the one that clients have asked.
+            // The listening port may differ from the port that the client requested.
             return lower == "x-forwarded-port" ? { $0[[direction, "set", "X-Forwarded-Port"]] = .text(value) } : nil
         }
         if lower == "host", direction == "request_headers" { return { $0["rewrite.host"] = .text(value) } }
-        // What the node writes by itself would have two values.
+        // Appending to an automatic header would give it two values.
         let isBehind = isAdded && !(direction == "request_headers" && Self.ownFields[lower] != nil)
         return { settings in
             settings[[direction, "remove"]] = settings[[direction, "remove"]].flatMap { Self.without(name, $0) }
@@ -97,18 +97,17 @@ extension HAProxyRules {
         }
     }
 
-    /// The change that removes a field.
     private func removed(_ line: HAProxyLine, _ words: [String]) -> ((inout Settings) -> Void)? {
         let name = String((words.first ?? "").filter { $0 != "^" }.prefix { $0 != ":" })
         let direction = Self.direction(line)
         let isRequest = direction == "request_headers"
-        // Each request has a Host, and of the fields that the node writes none is left that a client has sent.
+        // Host is mandatory, and automatic headers already replace whatever the client sent.
         guard !name.isEmpty, !isRequest || name.lowercased() != "host" && Self.ownFields[name.lowercased()] == nil
         else {
             return nil
         }
         if words.contains("-m"), !(isRequest && name.lowercased().hasPrefix("x-forwarded-")) {
-            remarks.add(.missing, line.text, at: line.place, "write \(direction).remove with each name")
+            remarks.add(.missing, line.text, at: line.place, "set \(direction).remove to each header name")
             return nil
         }
         return { settings in
@@ -127,12 +126,12 @@ extension HAProxyRules {
             .missing,
             line.text,
             at: line.place,
-            "write request_headers, response_headers or rewrite for the routes"
+            "set request_headers, response_headers or rewrite for the routes"
         )
         return nil
     }
 
-    /// The paths for which an expression for a request's first line may be: those that begin as it says behind the method.
+    /// The paths that a request-line regex may match, based on the literal prefix after the method.
     private static func paths(of expression: String, ignoringCase: Bool) -> Expression {
         guard !expression.contains("|"),
             let start = expression.prefixMatch(of: #/\^\([^()]*\) (\/[A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1
@@ -140,13 +139,13 @@ extension HAProxyRules {
         return .condition(.path, [Pattern(kind: .expression, text: "^\(start)", ignoresCase: ignoringCase)])
     }
 
-    /// What stands in the place of a change of paths that cannot be carried over: no backend gets a path that is not for it.
+    /// Replaces an unsupported path rewrite with a 501, so that no backend receives a wrong path.
     private func unserved(_ line: HAProxyLine, _ when: Expression) -> [Change] {
-        let comment = remarks.add(.unserved, line.text, at: line.place, "write a route with rewrite.path")
+        let comment = remarks.add(.unserved, line.text, at: line.place, "add a route with rewrite.path")
         return [Change(when: when.resolvedAlone, answer: .unserved(comment))]
     }
 
-    /// The change that replaces a field's value where an expression matches it.
+    /// The change that replaces a header value if a regex matches it.
     private func replaced(_ line: HAProxyLine, _ words: [String], _ when: Expression) -> [Change]? {
         guard words.count > 2, !when.hasUnknown else { return missing(line) }
         if line.name.hasSuffix("replace-value") {
@@ -171,8 +170,9 @@ extension HAProxyRules {
         ]
     }
 
-    /// The expression for paths, and what takes their place, of an old rule that rewrites a request's first line: its first group
-    /// is the method; nil for other rules.
+    /// Extracts the path regex and replacement from a legacy request-line rewrite whose first group is the method.
+    ///
+    /// Returns nil for other rules.
     private static func pathWords(_ words: [String]) -> [String]? {
         guard words.count == 2,
             let parts = words[0].wholeMatch(of: #/\^\((?:\[\^ :?\]|\.)[*+](\) \/| \/\))([^ ]*)/#)?.output
@@ -214,7 +214,7 @@ extension HAProxyRules {
         ]
     }
 
-    /// The change that sets a path, which may have a query behind it.
+    /// The change that sets the path and, optionally, the query.
     private func newPath(_ template: String, _ when: Expression, keepsQuery: Bool) -> [Change] {
         let query = HAProxyText.query(maps)
         let isKept = keepsQuery || template.hasSuffix(query)
@@ -231,7 +231,7 @@ extension HAProxyRules {
 }
 
 extension Settings {
-    /// Lets what a backend's rules set or remove count, since they see a request after those of the frontend.
+    /// Gives a backend's request changes precedence, because its rules run after the frontend's.
     mutating func keepRequestChanges(of backend: Settings) {
         for key in ["rewrite.host", "rewrite.query"] { self[key] = backend[key] ?? self[key] }
         let set = backend["request_headers.set"]?.settings.entries ?? []

@@ -1,11 +1,13 @@
 import ApusConfiguration
 
-// Rules that turn away clients with too many connections.
+// Imports per-client connection limits.
 
 extension HAProxyRules {
-    /// The limit that a rule sets with such a condition; nil for other conditions.
+    /// Translates a `conn_cur` or `conn_rate` condition into a limit.
     ///
-    /// `others`: The rule's other conditions; only clients that it spares can be carried over.
+    /// Returns nil for other conditions.
+    ///
+    /// `others`: The rule's remaining conditions. Only client exemptions can be imported.
     func connectionLimit(_ text: String, of line: HAProxyLine, with others: [Expression]) -> Change? {
         guard
             let match = text.wholeMatch(
@@ -14,7 +16,7 @@ extension HAProxyRules {
             let count = Int(match.output.4)
         else { return nil }
         let isRate = match.output.1 == "rate"
-        // A listener for http has limits on the rate of requests only.
+        // An HTTP listener can limit the request rate, but not the connection rate.
         guard let except = Self.spared(by: others), !isRate || section.listenerKind == .tcp else { return nil }
         var limit = Settings()
         limit["connections"] = .text("\(max(1, match.output.3 == "gt" ? count : count - 1))")
@@ -24,7 +26,7 @@ extension HAProxyRules {
             limit["per"] = Conversion.milliseconds.value([period]) ?? "10s"
             limit["key"] = "client_ip"
         } else if section.listenerKind == .http {
-            remarks.add(.changed, line.text, at: line.place, "a connection counts while it has a request under way")
+            remarks.add(.changed, line.text, at: line.place, "only connections with an active request are counted")
         }
         if !except.isEmpty { limit.append(except, to: ["except"]) }
         return Change(when: .constant(true), isGuard: true) {
@@ -32,7 +34,7 @@ extension HAProxyRules {
         }
     }
 
-    /// The networks of clients for which conditions do not hold; nil where they depend on anything else.
+    /// The client networks that the conditions exempt, or nil if they test anything else.
     private static func spared(by conditions: [Expression]) -> [Setting]? {
         guard let lists = Expression.all(conditions).alternatives(), lists.count == 1 else { return nil }
         let isSimple = lists[0].allSatisfy { $0?.subject == .client && $0?.isNegated == true }
@@ -41,7 +43,9 @@ extension HAProxyRules {
 }
 
 extension HAProxySection {
-    /// The section's mode; without one, a section that looks at requests is taken for http.
+    /// The section's mode.
+    ///
+    /// If unset, HTTP is assumed for a section with HTTP rules.
     var listenerKind: Site.Kind {
         if let mode = last("mode") { return mode.arguments.first == "http" ? .http : .tcp }
         return looksAtRequests ? .http : .tcp
@@ -55,7 +59,7 @@ extension HAProxySection {
         }
     }
 
-    /// The section with a mode, if it has none and leads to others that look at requests: their rules must not be lost.
+    /// Sets `mode http` on a frontend that has no mode but uses HTTP backends, so that their rules are not lost.
     func withMode(among sections: [Self]) -> Self {
         guard kind == "frontend", last("mode") == nil, !looksAtRequests else { return self }
         let names = Set((all("use_backend") + all("default_backend")).compactMap(\.arguments.first))
@@ -68,7 +72,7 @@ extension HAProxySection {
 }
 
 extension Site.Listener {
-    /// Takes over the limits on connections that the steps of a tcp listener have, whose routes cannot have any.
+    /// Moves connection limits from the steps to the listener, because TCP routes cannot have limits.
     mutating func takeLimits(of steps: [Step]) {
         for step in steps {
             switch step {

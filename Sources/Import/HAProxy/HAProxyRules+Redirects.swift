@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// Rules that send clients elsewhere.
+// Imports redirect rules.
 
 extension HAProxyRules {
     /// The route for a redirect.
@@ -8,10 +8,10 @@ extension HAProxyRules {
         let status = value("code").flatMap(Int.init) ?? 302
         var route: WrittenRoute?
         let slash = line.words.contains("append-slash") ? "/" : ""
-        // A line break would begin further fields.
+        // A line break would start additional headers.
         if (value("location") ?? value("prefix"))?.contains("\\n") ?? false {
             return .unserved(
-                remarks.add(.unserved, line.text, at: line.place, "write a route with redirect and its fields")
+                remarks.add(.unserved, line.text, at: line.place, "add a route with redirect and these headers")
             )
         }
         if let scheme = value("scheme") {
@@ -31,12 +31,12 @@ extension HAProxyRules {
             value("set-cookie").map { "\($0); path=/;" }
             ?? value("clear-cookie").map { "\($0.hasSuffix("=") ? $0 : $0 + "="); path=/; Max-Age=0;" }
         if let cookie { route?.settings[["response_headers", "add", "Set-Cookie"]] = .text(cookie) }
-        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.place, "write a route with redirect"))
+        return route ?? .unserved(remarks.add(.unserved, line.text, at: line.place, "add a route with redirect"))
     }
 
-    /// A redirect to a URL or a path, which may have Apus's variables.
+    /// A redirect to a URL or path, which may contain Apus variables.
     ///
-    /// What has no host goes to clients as it is, since a front may have ended their TLS.
+    /// A relative target is sent unchanged, because a downstream proxy may have terminated TLS.
     private func located(_ target: String, _ status: Int) -> WrittenRoute {
         var route = WrittenRoute(target: Settings())
         let query = HAProxyText.query(maps)

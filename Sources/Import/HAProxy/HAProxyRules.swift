@@ -1,42 +1,43 @@
 import ApusConfiguration
 
-/// Makes steps of the rules of a section.
+/// Translates a section's rules into routing steps.
 struct HAProxyRules {
     let section: HAProxySection
     let conditions: HAProxyConditions
     let remarks: Remarks
-    /// The period that a table counts requests for, by its section's name.
+    /// The rate period of each stick table, by section name.
     let periods: [String: String]
     /// The users of each `userlist`, by its name.
     let users: [String: HAProxyUsers]
-    /// Gets the maps that texts need.
+    /// Collects the maps generated for templates.
     let maps: HAProxyMaps
 
-    /// A change that a rule makes to requests or answers that go on.
+    /// A rule's modification of proxied requests or responses.
     struct Change {
         var when: Expression
-        /// The paths that the rule's own expression matches, as earlier rules have left them.
+        /// The paths that the rule's regex matches, after earlier rewrites.
         var paths = Expression.constant(true)
-        /// Whether it also applies to the node's own answers.
+        /// Whether the change also applies to responses that Apus generates.
         var isForAnswers = false
-        /// Whether it keeps clients out, so that it stays however many changes there are.
+        /// Whether the change restricts access, in which case it is never dropped.
         var isGuard = false
-        /// What a new path means of the one that was asked.
+        /// The parts of the original path that the new path references.
         var meaning: PathMeaning?
-        /// Whether backends get another path by it.
+        /// The path rewrite, if any.
         var newPath: MovedPath.Kind?
-        /// What clients get in place of a backend's answer, where the change cannot be carried over.
+        /// The response to send instead of proxying, if the change cannot be imported.
         var answer: WrittenRoute?
         var apply: (inout Settings) -> Void = { _ in }
-        /// What is done where there are too many conditions for it: a client's own field must not stand in the place of one that
-        /// says who the client is.
+        /// Applied instead if there are too many conditional changes, so that clients cannot spoof an identity header.
         var otherwise: ((inout Settings) -> Void)?
     }
 
-    /// Changes under a condition that one route may have: each doubles the routes.
+    /// The maximum number of conditional changes per route.
+    ///
+    /// Each one doubles the number of routes.
     private static let changeLimit = 3
 
-    /// The steps of the section's rules, and after them the following steps with the changes that the rules make.
+    /// The steps for the section's rules, followed by `later` with the rules' changes applied.
     func steps(before later: [Step]) -> [Step] {
         var steps: [Step] = []
         var changes: [Change] = []
@@ -48,7 +49,7 @@ struct HAProxyRules {
         let movesTooMuch = lines.count(where: movesSomePaths) > Self.changeLimit
         for (index, line) in lines.enumerated() {
             let isTCP = line.name.hasPrefix("tcp-request")
-            // Rules for answers, and old redirects, are none that `allow` lets a request skip.
+            // `allow` does not skip response rules or legacy redirects.
             let kind = isTCP ? line.name : line.words[0]
             let own = conditions.condition(of: line)
             let when = Expression.all([moved?.seen(in: own) ?? own] + allowed[kind, default: []].map { .not($0) })
@@ -69,12 +70,12 @@ struct HAProxyRules {
                     change.when =
                         Expression.all([change.when, moved?.seen(in: change.paths) ?? change.paths])
                         .resolvedAlone
-                    // Each one that is followed doubles later conditions, and these would not be carried over anyway.
+                    // Each tracked rewrite doubles later conditions, and these rewrites would be dropped anyway.
                     if movesTooMuch, change.newPath != nil, change.when != .constant(true) { return crowdedOut(change) }
                     return followed(change, of: line, lines[(index + 1)...], later, &moved)
                 }
             } else if case .refused? = HAProxyTable.rule(for: line.name)?.chosen(for: line.arguments) {
-                // It may have turned away anybody.
+                // The rule could have denied any client.
                 steps.append(.route(when, .status(403)))
             }
         }
@@ -85,7 +86,7 @@ struct HAProxyRules {
         }
     }
 
-    /// The changes, without those under conditions where these are too many.
+    /// Drops the conditional changes if there are too many.
     private func limited(_ changes: [Change]) -> [Change] {
         let count = changes.count { $0.when != .constant(true) && !$0.isGuard && $0.answer == nil }
         guard count > Self.changeLimit, let first = section.lines.first else { return changes }
@@ -94,7 +95,7 @@ struct HAProxyRules {
             .missing,
             text,
             at: first.place,
-            "changes under conditions: write them for the routes that need them"
+            "too many conditional changes: add them to the routes that need them"
         )
         return changes.compactMap { change in
             if change.when == .constant(true) || change.isGuard || change.answer != nil { return change }
@@ -111,15 +112,17 @@ struct HAProxyRules {
         }
     }
 
-    /// 501 in the place of a change of paths for which there are too many conditions.
+    /// Replaces a path rewrite with a 501 because there are too many conditions.
     private func crowdedOut(_ change: Change) -> Change {
-        let advice = "paths change under too many conditions: write a route with rewrite for each"
+        let advice = "too many conditional path rewrites: add a route with rewrite for each"
         let place = section.lines.first?.place ?? section.place
         let comment = remarks.add(.unserved, "\(section.kind) \(section.name)", at: place, advice)
         return Change(when: change.when, answer: .unserved(comment))
     }
 
-    /// A change, whose new path later rules and steps see from now on; 501 where they cannot.
+    /// Records a path rewrite for later rules and steps.
+    ///
+    /// Returns a 501 if their conditions cannot be translated.
     private func followed(
         _ change: Change,
         of line: HAProxyLine,
@@ -129,10 +132,10 @@ struct HAProxyRules {
     ) -> Change {
         guard let kind = change.newPath else { return change }
         let path = MovedPath(when: change.when, kind: kind, earlier: moved.map { [$0] } ?? [])
-        // Rules for answers look at no path, and `use_backend` is among the steps.
+        // Response rules do not test the path, and `use_backend` is among the steps.
         let later = rules.filter { ["http-request", "redirect"].contains($0.words[0]) }.map(conditions.condition)
         guard later.allSatisfy(path.canFollow), steps.allSatisfy(path.canFollow) else {
-            let advice = "later conditions look at the new path: write routes for the path that clients ask"
+            let advice = "later conditions test the rewritten path: add routes that match the original path"
             return Change(
                 when: change.when,
                 answer: .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
@@ -140,7 +143,7 @@ struct HAProxyRules {
         }
         let others = (moved.map { [$0.kind] } ?? []) + steps.flatMap(\.newPaths)
         if !others.isEmpty, (others + [kind]).contains(.other) || moved?.canFollow(change.paths) == false {
-            let advice = "only changes of prefixes and fixed paths are joined: of others, backends get the path of one"
+            let advice = "only prefix and fixed-path rewrites can be chained; otherwise just one rewrite is applied"
             remarks.add(.changed, line.text, at: line.place, advice)
         }
         moved = path
@@ -151,7 +154,7 @@ struct HAProxyRules {
         var route = route
         route.origin = line.origin
         guard when.hasUnknown else { return route }
-        let advice = "its condition has no counterpart: write a match"
+        let advice = "its condition has no equivalent: add a match"
         let comment = remarks.add(route.refuses ? .refused : .unserved, line.text, at: line.place, advice)
         guard route.refuses else { return .unserved(comment) }
         route.comments.append(comment)
@@ -181,7 +184,7 @@ struct HAProxyRules {
             }
             for index in variants.indices where variants[index].route.isForwarded {
                 variants[index].route.settings.keepRequestChanges(of: route.settings)
-                // The route's own change is that of a backend, whose rules come last.
+                // The route's existing rewrite comes from a backend section, whose rules run last.
                 variants[index].route.join(variants[index].paths + [route.newPath].compactMap { $0 })
             }
             if variants.count == 1 { return .route(variants[0].when, variants[0].route) }
@@ -191,7 +194,7 @@ struct HAProxyRules {
 
     // MARK: Rates
 
-    /// The rate limit of a rule that refuses clients with too many requests; nil for other rules.
+    /// The rate limit of a rule that denies clients with too many requests; nil for other rules.
     private func limit(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
         let names = ["deny", "tarpit", "reject", "silent-drop"].map { "http-request \($0)" }
         guard names.contains(line.name) || line.name.hasPrefix("tcp-request") else { return nil }
@@ -205,16 +208,16 @@ struct HAProxyRules {
         }
         let status = line.words.firstIndex(of: "deny_status").flatMap { line.words.dropFirst($0 + 1).first } ?? "403"
         if section.listenerKind == .http, status != "429" {
-            remarks.add(.changed, line.text, at: line.place, "what exceeds the limit is answered 429, not \(status)")
+            remarks.add(.changed, line.text, at: line.place, "requests over the limit get 429, not \(status)")
         }
         if unknown.count == 1, let limit = connectionLimit(unknown[0], of: line, with: others) { return [limit] }
         guard unknown.count == 1, let rate = rate(unknown[0]) else {
-            remarks.add(.missing, line.text, at: line.place, "write rate_limit or client_limit")
+            remarks.add(.missing, line.text, at: line.place, "set rate_limit or client_limit")
             return []
         }
         return [
             Change(when: Expression.all(others).resolvedAlone, isGuard: true) { settings in
-                // A route has one limit, and the stricter one lets nobody in whom the other would not.
+                // A route has one limit, so keep the stricter one.
                 if let other = settings["rate_limit"], other.rate < rate.rate { return }
                 settings["rate_limit"] = rate
             }
@@ -237,7 +240,7 @@ struct HAProxyRules {
         ]
     }
 
-    /// What a rate counts by: what the section tracks, by the number of the counter in its name or its argument.
+    /// The rate limit key: the sample tracked by the sticky counter that the fetch's name or argument identifies.
     private func key(ofTable rate: Substring, table: Substring?) -> Setting {
         let number = rate.firstMatch(of: #/^sc(\d)_/#)?.output.1 ?? table?.prefix { $0.isNumber } ?? ""
         guard !rate.hasPrefix("src_"),
@@ -253,13 +256,13 @@ struct HAProxyRules {
         default: break
         }
         if let name = HAProxyText.name(of: fetch, maps) { return .text("${\(name)}") }
-        remarks.add(.changed, line.text, at: line.place, "goes by the client's address instead")
+        remarks.add(.changed, line.text, at: line.place, "the client IP is used as the key instead")
         return "client_ip"
     }
 
-    // MARK: Answers
+    // MARK: Local responses
 
-    /// The route for a rule that answers requests; nil for other rules.
+    /// The route for a rule that responds directly, or nil for other rules.
     private func answer(_ line: HAProxyLine) -> WrittenRoute? {
         let words = line.words.prefix { $0 != "if" && $0 != "unless" }
         func value(_ name: String) -> String? {
@@ -269,7 +272,7 @@ struct HAProxyRules {
         case "http-request reject", "http-request silent-drop":
             return .status(
                 403,
-                comments: [remarks.add(.changed, line.text, at: line.place, "clients are answered 403")]
+                comments: [remarks.add(.changed, line.text, at: line.place, "clients get a 403 response")]
             )
         case "block": return .status(403)
         case "http-request deny", "http-request tarpit":
@@ -278,15 +281,15 @@ struct HAProxyRules {
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
             if ["reject", "silent-drop"].contains(action) { return .status(403) }
             if !Self.plainActions.contains(where: action.hasPrefix) {
-                remarks.add(.missing, line.text, at: line.place, "has no counterpart for connections")
+                remarks.add(.missing, line.text, at: line.place, "has no equivalent for TCP connections")
             }
             return nil
         case "http-request auth":
-            let advice = "write basic_auth for the route, with its users"
+            let advice = "set basic_auth for the route, with its users"
             return .status(403, comments: [remarks.add(.refused, line.text, at: line.place, advice)])
         case "http-request use-service":
             return .unserved(
-                remarks.add(.unserved, line.text, at: line.place, "GET /metrics of the admin API tells this")
+                remarks.add(.unserved, line.text, at: line.place, "use GET /metrics on the admin API")
             )
         case "http-request return": return answer(line, value, status: value("status") ?? "200")
         case "http-request redirect", "redirect": return redirect(line, value)
@@ -294,19 +297,19 @@ struct HAProxyRules {
         }
     }
 
-    /// What `tcp-request` does without turning anybody away, or leading anywhere.
+    /// The `tcp-request` actions that neither deny nor route a connection.
     private static let plainActions = [
         "accept", "track-sc", "sc-", "capture", "set-var", "unset-var", "set-log-level", "set-mark", "set-nice",
         "set-tos",
         "expect-proxy",
     ]
 
-    /// The answer that a rule has in its own words.
+    /// The response that a rule defines inline.
     private func answer(_ line: HAProxyLine, _ value: (String) -> String?, status: String) -> WrittenRoute {
         var route = WrittenRoute.status(Int(status) ?? 403)
         if let text = value("string") ?? value("lf-string") {
             guard let body = value("string") ?? HAProxyText.template(text, maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.place, "its samples have no counterpart"))
+                return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
             }
             route.target["respond.body"] = .text(body)
         }
@@ -314,14 +317,14 @@ struct HAProxyRules {
         var rest = line.words.prefix { $0 != "if" && $0 != "unless" }
         while let index = rest.firstIndex(of: "hdr"), index + 2 < rest.endIndex {
             guard let text = HAProxyText.template(rest[index + 2], maps) else {
-                return .unserved(remarks.add(.unserved, line.text, at: line.place, "its samples have no counterpart"))
+                return .unserved(remarks.add(.unserved, line.text, at: line.place, "unsupported sample fetch"))
             }
             route.target[["respond", "headers", rest[index + 1]]] = .text(text)
             rest = rest[(index + 3)...]
         }
         if let file = value("file") { route.target["respond.body"] = "${file:\(file)}" }
         if let file = value("lf-file") ?? value("errorfile") ?? value("default-errorfiles") {
-            let advice = "write what is in \(file) under respond.body"
+            let advice = "set respond.body to the contents of \(file)"
             return .unserved(remarks.add(.unserved, line.text, at: line.place, advice))
         }
         return route
@@ -329,7 +332,7 @@ struct HAProxyRules {
 }
 
 extension WrittenRoute {
-    /// An answer in the place of this route.
+    /// Replaces this route's action with a local response.
     fileprivate func answered(_ answer: Self) -> Self {
         var route = answer
         (route.match, route.origin, route.comments) = (match, origin, comments + answer.comments)
@@ -338,7 +341,7 @@ extension WrittenRoute {
 }
 
 extension Step {
-    /// What its routes make of paths for backends.
+    /// The path rewrites of the step's routes.
     fileprivate var newPaths: [MovedPath.Kind] {
         switch self {
         case .route(_, let route): [route.newPath].compactMap { $0 }
@@ -348,7 +351,7 @@ extension Step {
 }
 
 extension Setting {
-    /// The requests in a second that a limit lets in.
+    /// The request rate that a limit allows, for comparing limits.
     fileprivate var rate: Double {
         let count = settings["requests"]?.text.flatMap(Double.init) ?? 0
         let period = settings["per"]?.text.flatMap { ForeignQuantity.duration($0, unit: 1_000) } ?? 1_000

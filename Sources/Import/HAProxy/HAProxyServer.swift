@@ -4,12 +4,12 @@ import ApusConfiguration
 struct HAProxyServer {
     let line: HAProxyLine
     let name: String
-    /// Its address with a port.
+    /// The address, including the port.
     let address: String
     private(set) var options: [String: String] = [:]
-    /// Options that have none.
+    /// Options without a value.
     private(set) var flags: Set<String> = []
-    /// Options that are not carried over, or with a difference.
+    /// Options that are not imported, or that behave differently.
     private(set) var unknown: [(option: String, rule: Rule?)] = []
     /// The tier of a backup, from 1; lower tiers serve first.
     var tier = 1
@@ -35,10 +35,12 @@ struct HAProxyServer {
         return "\(offset == 0 ? text : String(host))\(Self.clientsPort)\(offset)"
     }
 
-    /// What stands for the port that clients have asked, with the number behind it that is added; see ``Site/resolvePorts()``.
+    /// A placeholder for the port that the client connected to, followed by an offset.
+    ///
+    /// See ``Site/resolvePorts()``.
     static let clientsPort = ":port+"
 
-    /// What is added to the port that clients have asked: 0 where none is written; nil for a port of its own.
+    /// The offset from the client's destination port: 0 if no port is given, nil for an absolute port.
     private static func offset(in text: String) -> Int? {
         if let match = text.firstMatch(of: #/:([+-]\d+)$/#) { return Int(match.output.1) }
         let isAddress = text.hasPrefix("[") ? text.hasSuffix("]") : !text.contains(":")
@@ -70,20 +72,19 @@ struct HAProxyServer {
         }
     }
 
-    /// Whether it serves only while no other does.
     var isBackup: Bool { flags.contains("backup") }
-    /// Whether its health is checked.
+    /// Whether health checks are enabled.
     var isChecked: Bool { flags.contains("check") }
 
-    /// All that its check depends on.
+    /// The options that affect the server's health check.
     var checks: [String?] {
         ["inter", "rise", "fall", "port", "addr"].map { options[$0] } + [flags.contains("check-ssl") ? "ssl" : nil]
     }
 
-    /// The element of `backends`.
+    /// The server as an entry of `backends`.
     func setting(isNamed: Bool) -> Setting {
         var settings = Settings()
-        // A name that says no more than the address is left out.
+        // Omit a name that only repeats the address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
         if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(Naming.name(name)) }
         settings["address"] = .text(address)

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// Translates texts with HAProxy's samples.
+/// Translates HAProxy format strings into Apus templates.
 enum HAProxyText {
     /// Samples for which Apus has a variable.
     private static let names = [
@@ -10,17 +10,19 @@ enum HAProxyText {
         "req.hdr(host)": "host", "ci": "client_ip", "cp": "client_port", "fp": "port", "ID": "request_id",
         "HP": "path", "HPO": "path", "HU": "path",
     ]
-    /// Those that are a path with its query.
+    /// Samples that include both the path and the query.
     static let withQuery: Set = ["url", "pathq", "capture.req.uri", "HU"]
 
-    /// What stands for a query with its `?`, and for nothing where a request has none.
+    /// A template that expands to `?` and the query, or to nothing if there is no query.
     static func query(_ maps: HAProxyMaps) -> String {
         "${map:\(maps.made.name(of: "${query}", matching: "^(.+)$", "?${1}", as: "query"))}"
     }
 
-    /// The text with Apus's variables in place of samples; nil when there is none for a sample.
+    /// Replaces samples with Apus variables.
     ///
-    /// `maps`: Get those that it needs.
+    /// Returns nil if a sample is unsupported.
+    ///
+    /// `maps`: Collects any generated maps.
     static func template(_ text: String, _ maps: HAProxyMaps) -> String? {
         var written = ""
         var rest = text[...]
@@ -42,13 +44,13 @@ enum HAProxyText {
         return written + rest
     }
 
-    /// What stands for a sample: a name in `${}`, or a text that is always the same; nil where Apus has none.
+    /// A sample as a `${}` variable or a constant, or nil if it is unsupported.
     private static func value(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         if fetch.converters.isEmpty {
             switch fetch.name {
             case "str": return fetch.argument
             case "int" where Int(fetch.argument) != nil: return fetch.argument
-            // Whoever has a certificate that does not count is turned away.
+            // Clients with an invalid certificate have already been rejected.
             case "ssl_c_verify": return "0"
             case "HQ": return query(maps)
             default: break
@@ -57,11 +59,11 @@ enum HAProxyText {
         return name(of: fetch, maps).map { "${\($0)}" + (withQuery.contains(fetch.name) ? query(maps) : "") }
     }
 
-    /// The name of a sample; nil where Apus has none.
+    /// The Apus variable name for a sample, or nil if there is none.
     static func name(of fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         if fetch.converters.last?.hasPrefix("map") ?? false { return maps.name(of: fetch).map { "map:\($0)" } }
         if let changed = replaced(fetch, maps) ?? part(fetch, maps) { return changed }
-        // Hosts are the same in capitals, and `${host}` has no port.
+        // Hosts are case-insensitive, and `${host}` has no port.
         let isHost = fetch.subject == .host
         guard fetch.converters.allSatisfy({ $0 == "url_dec" || isHost }) else { return nil }
         let plain = fetch.argument.isEmpty ? fetch.name : "\(fetch.name)(\(fetch.argument.lowercased()))"
@@ -75,7 +77,7 @@ enum HAProxyText {
         }
     }
 
-    /// A sample whose value follows from another by a map.
+    /// Generates a map that derives the sample from another variable.
     private static func made(_ fetch: HAProxyFetch, _ made: MadeMaps) -> String? {
         switch fetch.name {
         case "ssl_fc": return made.name(of: "${scheme}", matching: "^https$", "1", else: "0", as: "ssl-fc")
@@ -97,7 +99,9 @@ enum HAProxyText {
         }
     }
 
-    /// A part of a sample between separators, counted from 1; -1 is the last.
+    /// Translates a `field` or `word` converter.
+    ///
+    /// Indices start at 1, and -1 is the last.
     private static func part(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         guard fetch.subject != .host,
             let match = fetch.converters.last?.wholeMatch(of: #/(field|word)\((-1|\d{1,2}),(.)\)/#),
@@ -108,7 +112,7 @@ enum HAProxyText {
         guard let name = name(of: source, maps) else { return nil }
         let separator = Pattern.escaped(String(match.output.3))
         let other = #"[^\#("^-]\\".contains(match.output.3) ? "\\" : "")\#(match.output.3)]"#
-        // Separators that follow one another are one for `word`.
+        // `word` treats consecutive separators as one.
         let (start, part, end) =
             match.output.1 == "word"
             ? ("^\(separator)*", other + "+", separator + "+") : ("^", other + "*", separator)
@@ -117,13 +121,13 @@ enum HAProxyText {
         return "map:" + maps.made.name(of: "${\(name)}", matching: expression, "${1}", as: wanted)
     }
 
-    /// A sample of which a regular expression replaces a part.
+    /// Translates a `regsub` converter.
     private static func replaced(_ fetch: HAProxyFetch, _ maps: HAProxyMaps) -> String? {
         guard let last = fetch.converters.last, last.hasPrefix("regsub("), last.hasSuffix(")") else { return nil }
         let words = HAProxyFetch.split(String(last.dropFirst(7).dropLast()))
         var source = fetch
         source.converters.removeLast()
-        // What follows a `g` would have to be repeated.
+        // The `g` flag would need repeated substitution, which is unsupported.
         guard words.count >= 2, words.dropFirst(2).first?.contains("g") != true, let name = name(of: source, maps)
         else {
             return nil

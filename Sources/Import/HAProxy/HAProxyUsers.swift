@@ -38,7 +38,9 @@ struct HAProxyUsers {
 }
 
 extension HAProxyRules {
-    /// The passwords that `http-request auth` asks for, where it is for all but the users of a `userlist`; nil for other rules.
+    /// Translates an `http-request auth` rule that admits only the users of a `userlist`.
+    ///
+    /// Returns nil for other rules.
     func passwords(_ line: HAProxyLine, _ when: Expression) -> [Change]? {
         guard line.name == "http-request auth" else { return nil }
         let when = when.withoutLoneParts
@@ -78,7 +80,7 @@ extension HAProxyRules {
 }
 
 extension Expression {
-    /// The expression without lists of one element, as named ACLs with a single line have them.
+    /// Unwraps single-element lists, which single-line named ACLs produce.
     fileprivate var withoutLoneParts: Self {
         switch self {
         case .any(let parts) where parts.count == 1: return parts[0].withoutLoneParts

@@ -1,17 +1,17 @@
 import ApusConfiguration
 
-/// Makes the routes of one listener.
+/// Flattens routing steps into the routes of one listener.
 struct Assembly {
-    /// What is known of the listener.
+    /// The listener's properties, used to resolve conditions.
     let facts: Expression.Facts
-    /// What the listener accepts.
+    /// The listener's protocol.
     ///
-    /// Connections that no route matches are reset.
+    /// Connections that match no route are reset.
     var kind = Site.Kind.http
-    /// Collects remarks on routes that cannot be written.
+    /// Collects remarks on routes that cannot be expressed.
     let remarks: Remarks
 
-    /// The routes that do what the steps say.
+    /// The routes equivalent to the steps.
     func routes(of steps: [Step]) -> [WrittenRoute] {
         var routes: [WrittenRoute] = []
         // Requests that an earlier route matches never get to a later one.
@@ -19,14 +19,14 @@ struct Assembly {
             let isFollowed = routes.contains { $0.match == route.match && $0.target["redirect.scheme"] == nil }
             if !isFollowed { routes.append(route) }
         }
-        // What cannot be told apart may be for no later route, and connections are reset where none is left.
+        // Denied connections must not fall through to later routes. Without those routes, they are reset.
         if kind != .http, let first = routes.firstIndex(where: \.refuses) { routes.removeSubrange(first...) }
-        // No request is left for the routes behind one that matches everything.
+        // Routes after a catch-all are unreachable.
         if let last = routes.firstIndex(where: { $0.match.isEmpty }) { routes.removeSubrange((last + 1)...) }
         return Self.shortened(routes)
     }
 
-    /// Leaves out routes directly before the last one that do the same, and a last one that does what Apus does by default.
+    /// Removes trailing routes that duplicate the catch-all, and a catch-all that only returns the default 404.
     private static func shortened(_ routes: [WrittenRoute]) -> [WrittenRoute] {
         var routes = routes
         guard var last = routes.popLast() else { return [] }
@@ -52,7 +52,7 @@ struct Assembly {
             }
             let when = condition.resolved(facts)
             if when == .constant(false) { continue }
-            // Connections are passed on or reset, and get no answer.
+            // Connections are proxied or reset; they cannot get an HTTP response.
             if kind != .http, !route.isForwarded, !route.refuses { continue }
             let isTurnedRound = kind != .http && route.refuses
             let both = Expression.all([requirement, when])
@@ -64,7 +64,7 @@ struct Assembly {
             {
                 routes += written
             } else if route.refuses || isExhaustive(steps[(index + 1)...]) {
-                // Where only the opposite of the condition can be written, all later routes get that, and this route comes last.
+                // If only the negation can be expressed, add it to all later routes and put this route last.
                 if kind == .http || !route.refuses {
                     last = (written(route, when: requirement) ?? [route]) + last
                 }
@@ -77,7 +77,7 @@ struct Assembly {
         return routes + last
     }
 
-    /// The steps of a group, each with the group's condition, if that condition cannot be written by itself; else the group.
+    /// Distributes a group's condition over its steps if the condition cannot be expressed alone.
     private func apart(_ step: Step) -> [Step] {
         guard case .group(let condition, let inner) = step, Matcher().matches(condition.resolved(facts)) == nil else {
             return [step]
@@ -100,9 +100,9 @@ struct Assembly {
         }
     }
 
-    /// The route, repeated for each match that the condition needs; nil when the condition cannot be written.
+    /// One copy of the route per match that the condition needs, or nil if it cannot be expressed.
     private func written(_ route: WrittenRoute, when: Expression, writesOpposites: Bool = false) -> [WrittenRoute]? {
-        // What asks for a password keeps all paths that begin so, or a later route would serve them without one.
+        // An authenticated route must cover the whole prefix, or a later route would serve part of it unauthenticated.
         let isGuarded = Repair.guards.contains { route.settings[$0].map { $0 != "off" } ?? false }
         let matcher = Matcher(
             refuses: route.refuses || isGuarded && !when.resolved(facts).hasUnknown,
@@ -118,7 +118,7 @@ struct Assembly {
         }
     }
 
-    /// What stands in the place of a route whose condition cannot be written: 501 for all that it may have been for.
+    /// Replaces a route whose condition cannot be expressed with a 501 for every request it might match.
     private func unserved(_ route: WrittenRoute, when: Expression, _ requirement: Expression) -> [WrittenRoute] {
         guard let origin = route.origin else { return [] }
         let advice = "its conditions cannot be written as a match; add a route by hand"

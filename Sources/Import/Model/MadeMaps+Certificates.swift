@@ -1,16 +1,16 @@
 import ApusConfiguration
 
-// A listener has one setting for the certificates of clients, where other programs have one for each site.
+// Apus configures client certificates per listener; other proxies do so per virtual host.
 
 extension MadeMaps {
-    /// The name of a map that has `SUCCESS` for clients with a certificate, and `NONE` for all others.
+    /// The name of a map that yields `SUCCESS` for clients with a certificate and `NONE` otherwise.
     ///
-    /// Whoever has a certificate that does not count is turned away before.
+    /// Clients with an invalid certificate have already been rejected.
     var verification: String {
         name(of: "${certificate_subject}", matching: ".", "SUCCESS", else: "NONE", as: "client-verify")
     }
 
-    /// The step that refuses clients without a certificate.
+    /// The step that denies clients without a certificate.
     func refusingWithoutCertificate(status: Int) -> Step {
         .route(.condition(.map(verification), [.exact("NONE")]), .status(status))
     }

@@ -1,10 +1,10 @@
 import ApusConfiguration
 
-/// Maps of Apus that imported texts and conditions need.
+/// Maps generated for imported templates and conditions.
 final class MadeMaps {
     private(set) var all: [String: Settings] = [:]
 
-    /// The name of the map with these settings, which gets it now if there is none yet.
+    /// The name of the map with these settings, creating the map if needed.
     func name(of settings: Settings, _ wanted: String) -> String {
         if let known = all.first(where: { $0.value == settings }) { return known.key }
         let name = Naming.free(wanted, taken: all.keys)
@@ -12,9 +12,9 @@ final class MadeMaps {
         return name
     }
 
-    /// The name of a map that has a value where a text matches an expression, and another one, or nothing, for all else.
+    /// The name of a map that yields `value` if `key` matches the regex, and otherwise the default or nothing.
     ///
-    /// `key` and `value` have names of Apus's in `${}`; in the value `${1}` is what the first group matched.
+    /// `key` and `value` are templates. In `value`, `${1}` is the first capture group.
     func name(
         of key: String,
         matching expression: String,
@@ -31,17 +31,16 @@ final class MadeMaps {
     }
 }
 
-/// The groups of a regular expression.
+/// Finds the capture groups of a regex.
 enum ExpressionGroups {
-    /// The names of those that have one, with their numbers.
+    /// The named groups and their numbers.
     static func names(in expression: String) -> [(name: String, number: Int)] {
         all(in: expression).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
     }
 
-    /// How many there are.
     static func count(in expression: String) -> Int { all(in: expression).count }
 
-    /// The name of each group, which is nil for most.
+    /// The name of each group, or nil if it is unnamed.
     private static func all(in expression: String) -> [String?] {
         var groups: [String?] = []
         var isInClass = false

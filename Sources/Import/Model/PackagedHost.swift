@@ -1,32 +1,34 @@
 package import ApusConfiguration
 
-/// A host on which the package runs the instances that are to use an imported configuration.
+/// The target host of an import, on which Apus is installed from the package.
 package struct PackagedHost: Sendable {
-    /// Sections that tell how the node itself runs, not whom it serves: a reload does not change them.
+    /// Sections that configure the node itself.
+    ///
+    /// A reload does not change them.
     private static let sections = ["node", "cluster", "health", "admin", "metrics"]
-    /// The command by which systemd holds a port.
+    /// The command that makes systemd hold a listening socket.
     private static let command = "sudo /usr/libexec/apus/hold-port"
 
-    /// The host's configuration, and the one that the package came with, which counts where the other is empty.
+    /// The host's configuration file, then the packaged default, which is used if the first is empty.
     let files: [String]
-    /// Where systemd listens for the instances, by the name of the socket.
+    /// The addresses of the systemd sockets, by socket name.
     let sockets: [String: [Endpoint]]
 
-    /// A host by what its files say.
+    /// Creates a host from its configuration files and systemd sockets.
     package init(files: [String], sockets: [String: [Endpoint]]) {
         (self.files, self.sockets) = (files, sockets)
     }
 
-    /// Gives a site the host's own sections, and its listeners the sockets that all instances share.
+    /// Copies the host's node settings into the configuration and assigns shared systemd sockets to its listeners.
     ///
-    /// Returns the commands that the site needs before it can be used.
+    /// Returns the commands to run before the configuration can be used.
     func join(_ site: inout Site, _ surroundings: any Surroundings) -> [String] {
         for file in self.files {
             guard let bytes = try? surroundings.bytes(of: file),
                 let document = try? Document.read(bytes, file: file), !document.entries.isEmpty
             else { continue }
             for section in Self.sections { site.settings[section] = document[section].map(Setting.init) }
-            site.comments.append("How the node itself runs is taken from \(file).")
+            site.comments.append("Node settings are copied from \(file).")
             break
         }
         let commands = self.shareSockets(&site)
@@ -45,7 +47,7 @@ package struct PackagedHost: Sendable {
         }
         for index in others {
             let address = site.listeners[index].address
-            // The units of the package are started in any case, so they are to hold a port that is served.
+            // The packaged socket units always start, so give them a port that is in use.
             let usual = address.hasSuffix(":443") ? "https" : "http"
             let reserved = taken.union(["http", "https", "health"])
             let name =
@@ -60,7 +62,7 @@ package struct PackagedHost: Sendable {
 }
 
 extension Setting {
-    /// The value of a file of Apus, as it is written there.
+    /// Copies a value verbatim from an Apus configuration file.
     fileprivate init(_ document: Document) {
         switch document.value {
         case .text(let text): self = .text(text)

@@ -1,15 +1,15 @@
 import ApusConfiguration
 
-/// What a route's texts mean of the path that was asked, whatever else its match comes to say about the path.
+/// The parts of the original path that a route's templates reference, independent of its final match.
 struct PathMeaning: Equatable {
-    /// The expression whose groups are `${1}` and so on; nil where the route has none.
+    /// The regex that defines `${1}` and so on, if any.
     var groups: String?
-    /// The beginning that `path_prefix` of `rewrite` or `redirect` replaces; nil where none does.
+    /// The prefix that `path_prefix` of `rewrite` or `redirect` replaces, if any.
     var prefix: String?
 }
 
 extension WrittenRoute {
-    /// Makes the texts and the new path mean the same with this match, which may be narrower than what they were written for.
+    /// Keeps capture references and prefix rewrites correct when the match is narrower than in the source.
     mutating func keepMeaning() {
         let groups = hasGroups ? meaning.groups : nil
         if let prefix = meaning.prefix {
@@ -27,7 +27,7 @@ extension WrittenRoute {
         }
     }
 
-    /// Lets the backend get another beginning of the path, put before the rest as it is.
+    /// Replaces a path prefix, appending the rest of the path verbatim.
     mutating func replacePrefix(_ old: String, with new: String) {
         guard old != new else { return }
         guard old.hasSuffix("/") == new.hasSuffix("/") else {
@@ -38,9 +38,9 @@ extension WrittenRoute {
         meaning.prefix = old
     }
 
-    /// Whether any of its texts names a group.
+    /// Whether any of the route's templates references a capture group.
     private var hasGroups: Bool {
-        // Rules for answers have groups of their own.
+        // Response rules have separate capture groups.
         var settings = settings
         settings["response_rules"] = nil
         return (Setting.mapping(settings).texts + Setting.mapping(target).texts).contains {

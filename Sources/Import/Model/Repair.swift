@@ -1,17 +1,17 @@
 import ApusConfiguration
 
-/// Takes out of a site what Apus would refuse, so that what is written can be used.
+/// Removes settings that Apus would reject, so that the imported configuration loads.
 ///
-/// Other programs take values that Apus does not: names with odd characters, numbers beyond its limits.
+/// Other proxies accept values that Apus does not, such as unusual names and larger numbers.
 struct Repair {
     let surroundings: any Surroundings
     let checkRegex: (String) -> String?
     let remarks: Remarks
-    /// The first file, which is named where no directive is known.
+    /// The first input file, cited in remarks whose directive is unknown.
     let file: String
     private static let rounds = 8
 
-    /// Repairs a site; returns the errors that are left.
+    /// Removes invalid settings and returns the remaining errors.
     func mend(_ site: inout Site) -> [String] {
         for _ in 0..<Self.rounds {
             let errors = errors(in: site)
@@ -45,7 +45,7 @@ struct Repair {
         for index in site.listeners.indices {
             let path = "listeners.\(site.listeners[index].name)"
             guard let rest = Self.rest(of: error.path, below: path) else { continue }
-            // Two listeners cannot have one address, and none can do without, so this one is left out.
+            // A listener needs a unique address, so drop this one.
             guard rest == "address" else { return take(error, rest, outOf: &site.listeners[index]) }
             site.comments.append(comment(error))
             site.listeners.remove(at: index)
@@ -77,7 +77,7 @@ struct Repair {
                 remarks.add(.refused, error.path, at: Place(file: file, line: 1), listener.closure)
                 listener.close(without: tls)
             }
-            // Without what guarded it, a listener lets nobody in.
+            // A listener that loses its authentication denies all requests.
             let isOpened = Self.guards.contains { rest.hasPrefix($0) && listener.settings[$0] == nil }
             if isOpened { listener.routes = [.status(403)] }
             return
@@ -90,8 +90,8 @@ struct Repair {
             route.origin.map { remarks.add(.missing, $0.directive, at: $0.place, "\(key): \(error.message)") }
             ?? self.comment(error)
         if key.isEmpty {
-            // A route that refuses requests goes on doing so without the condition. Any other one is left out: where its requests
-            // should go instead is for people to say.
+            // A deny route keeps denying without its condition. Any other route is dropped, because only the operator
+            // knows where its requests should go.
             guard route.refuses, !route.match.isEmpty else {
                 listener.routes.remove(at: index)
                 listener.comments.append(comment)
@@ -102,7 +102,7 @@ struct Repair {
             route.target = WrittenRoute.status(501).target
             route.settings = Settings()
         } else {
-            // Without what guarded it, a route lets nobody in.
+            // A route that loses its authentication denies all requests.
             if Self.guards.contains(where: key.hasPrefix) { route.target = WrittenRoute.status(403).target }
             take(key, outOf: &route.settings)
         }
@@ -110,7 +110,7 @@ struct Repair {
         listener.routes[index] = route
     }
 
-    /// Takes a condition out of a route for requests, whose requests no later route may get.
+    /// Removes an invalid condition from an HTTP route without letting its requests fall through.
     private func take(_ error: ConfigurationError, _ key: String, ofRoute index: Int, _ routes: inout [WrittenRoute]) {
         var route = routes[index]
         let origin = route.origin ?? .init(directive: error.path, place: Place(file: file, line: 1))
@@ -119,7 +119,7 @@ struct Repair {
         }
         let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
         if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
-            // No client asks for a host that is no name, so the route stays for the others.
+            // No client requests an invalid hostname, so keep the route for the other hosts.
             route.match.hosts.remove(at: host)
             route.comments.append(tell(.missing))
         } else if key.hasPrefix("match.host"), !route.refuses || route.target["respond.status"] == "404" {
@@ -134,7 +134,7 @@ struct Repair {
         routes[index] = route
     }
 
-    /// Takes a route for connections or datagrams out, with all later ones, which would get its clients otherwise.
+    /// Removes a TCP or UDP route and all later routes, which would otherwise receive its traffic.
     private func take(
         _ error: ConfigurationError,
         _ key: String,
@@ -146,7 +146,7 @@ struct Repair {
         let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
         let names = listener.routes[index].match.serverNames
         if let name, names.count > 1, names.indices.contains(name) {
-            // No client asks for a host that is no name, so the route stays for the others.
+            // No client requests an invalid hostname, so keep the route for the other hosts.
             listener.routes[index].match.serverNames.remove(at: name)
             listener.routes[index].comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
         } else if key.hasPrefix("match.sni") {
@@ -154,12 +154,12 @@ struct Repair {
             listener.comments.append(remarks.add(.missing, origin.directive, at: origin.place, problem))
         } else {
             listener.routes.removeSubrange(index...)
-            let advice = "\(problem); the later routes of this listener are left out, too"
+            let advice = "\(problem); the later routes of this listener are also omitted"
             listener.comments.append(remarks.add(.unserved, origin.directive, at: origin.place, advice))
         }
     }
 
-    /// Keys that keep clients out.
+    /// The keys that configure authentication.
     static let guards = ["basic_auth", "forward_auth", "jwt"]
 
     private static func rest(of path: String, below start: String) -> String? {
@@ -190,7 +190,7 @@ struct Repair {
 }
 
 extension Match {
-    /// Takes away the condition at a path such as `match.host[0]`.
+    /// Removes the condition at a key path such as `match.host[0]`.
     fileprivate mutating func remove(_ path: String) {
         let keys = path.split(separator: ".").map { $0.prefix { $0 != "[" } }
         switch keys.dropFirst().first {

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 extension Site {
-    /// Says at the top in which fields and paths Apus differs from every other program, as far as the routes meet that.
+    /// Adds comments on how Apus treats headers and paths differently, where that affects the imported routes.
     mutating func tellCommonDifferences() {
         let listeners = self.listeners.filter { $0.kind == .http }
         let routes = listeners.flatMap(\.routes)
@@ -15,15 +15,15 @@ extension Site {
         let differences: [(Bool, String)] = [
             (
                 isForwarding,
-                "Backends are always told X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop, and "
-                    + "X-Forwarded-Prefix where a prefix is replaced. Clients' own Forwarded, X-Forwarded-* and X-Real-IP go "
-                    + "on from trusted_proxies alone."
+                "Backends always receive X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop, and "
+                    + "X-Forwarded-Prefix where a prefix is replaced. Clients' own Forwarded, X-Forwarded-* and "
+                    + "X-Real-IP are forwarded only from trusted_proxies."
             ),
             (
                 isForwarding,
                 "A request whose backend fails gets 502, or 504 after a timeout, and 503 where a pool has no backend that is up."
             ),
-            (has("tls.client_certificates"), "Backends are told of a client's certificate by X-Forwarded-Client-Cert."),
+            (has("tls.client_certificates"), "Backends receive the client certificate in X-Forwarded-Client-Cert."),
             (
                 isForwarding,
                 "Backends get repeated slashes and escapes as they were sent; slashes at the beginning of a path, or behind "
@@ -32,34 +32,33 @@ extension Site {
             ),
             (
                 !routes.isEmpty,
-                "Apus's own answers have no Server field. Its errors and redirects have its own bodies, and its own "
-                    + "Content-Type, Cache-Control, Vary, Allow, WWW-Authenticate and Proxy-Status; they get the fields that "
-                    + "their route gives to answers, and error pages have no ETag "
-                    + "and are not compressed. Requests that are not valid get no route's fields."
+                "Responses from Apus have no Server header. Errors and redirects use built-in bodies and "
+                    + "Content-Type, Cache-Control, Vary, Allow, WWW-Authenticate and Proxy-Status; they get "
+                    + "the response headers of their route, and error pages have no ETag "
+                    + "and are not compressed. Responses to invalid requests get no route headers."
             ),
             (
                 has("compression"),
-                "compression is by zstd or gzip, from 1KiB on and for text of all kinds unless it says otherwise, and sets "
-                    + "Vary by itself; what it compresses gets another ETag."
+                "compression uses zstd or gzip, by default for all text types of 1KiB or more, and sets "
+                    + "Vary automatically; compressed responses get a different ETag."
             ),
-            (mayBeEmpty, "A field whose value comes out empty is sent empty."),
+            (mayBeEmpty, "A header whose value expands to nothing is sent empty."),
             (
                 has("cors"),
-                "With cors, answers have Vary: Origin, backends' own Access-Control fields are left out, and Apus answers "
-                    + "all that browsers ask first by OPTIONS."
+                "With cors, responses have Vary: Origin, backend Access-Control headers are removed, and "
+                    + "Apus responds to OPTIONS preflight requests."
             ),
             (has("request_id"), "Clients get X-Request-ID, too."),
             (
                 pools.contains { $0.settings["sticky.cookie"] != nil },
-                "The cookie of sticky is signed, names no server and has HttpOnly and SameSite; an answer that sets it gets "
+                "The sticky cookie is signed, names no server and has HttpOnly and SameSite; setting it adds "
                     + "Cache-Control: private."
             ),
         ]
         comments += differences.filter(\.0).map(\.1)
     }
 
-    /// Says at the top what matches take otherwise than those of a program that compares whole `Host` fields, and paths letter by
-    /// letter.
+    /// Adds comments on how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
     mutating func tellDifferences(of program: String) {
         let listeners = self.listeners.filter { $0.kind == .http }
         let prefixes = listeners.flatMap(\.routes).compactMap { route in
@@ -67,12 +66,12 @@ extension Site {
         }
         if let path = prefixes.first {
             comments.append(
-                "A path_prefix ends where a segment ends: \(path) takes \(path) and \(path)/x, and not \(path)x."
+                "A path_prefix matches whole segments: \(path) matches \(path) and \(path)/x, but not \(path)x."
             )
         }
         if listeners.contains(where: { $0.routes.contains { !$0.match.hosts.isEmpty } }) {
             comments.append(
-                "A host matches with any port behind it; to \(program) a Host field with a port is another one."
+                "A host matches with any port; \(program) treats a Host header with a port as a different host."
             )
         }
     }

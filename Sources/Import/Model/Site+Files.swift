@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Certificates that are not on this host: without them the configuration could not be used.
+// Handles certificates and other files that are missing on this host and would prevent loading.
 
 extension Site {
-    /// Leaves out settings whose files do not exist, and writes a comment in their place.
+    /// Replaces settings whose files do not exist with comments.
     mutating func leaveOutMissingFiles(_ surroundings: any Surroundings, _ remarks: Remarks, of place: Place) {
         for index in listeners.indices {
             for key in ["certificates", "client_certificates"] {
@@ -34,36 +34,38 @@ extension Site {
             let authority = tls.settings["client_certificates.ca"]?.text
             if !certificates.isEmpty, isThere(authority), isThere(tls.settings["client_certificates.crl"]?.text) {
                 for path in tls.settings["certificates"]?.texts ?? [] where !isThere(path) {
-                    tell(path, "clients of its names get another certificate of \(listeners[index].name)")
+                    tell(path, "its hostnames fall back to another certificate of \(listeners[index].name)")
                 }
                 listeners[index].settings["tls.certificates"] = .list(certificates)
                 continue
             }
             let missing = Setting.mapping(tls.settings).texts.filter { $0.hasPrefix("/") && !isThere($0) }
             let closed = listeners[index].closure
-            for path in missing { tell(path, "\(closed): put it there and import again") }
+            for path in missing { tell(path, "\(closed): copy the file here and import again") }
             if missing.isEmpty { tell("certificate", "\(closed): name a file for it and import again") }
             listeners[index].close(without: tls)
         }
         for index in listeners.indices {
-            listeners[index].leaveOutPages(where: { !isThere($0) }) { tell($0, "clients get the usual page") }
+            listeners[index].leaveOutPages(where: { !isThere($0) }) { tell($0, "the default error page is used") }
         }
         for path in listeners.flatMap(\.guardingFiles) where !isThere(path) {
-            tell(path, "nobody gets in until it is there")
+            tell(path, "all requests are denied until the file exists")
         }
-        // A listener that passes connections on cannot answer: it is left out.
+        // A TCP or UDP listener cannot send an error response, so it is omitted.
         for listener in listeners where listener.kind != .http && listener.routes.isEmpty {
-            comments += ["\(listener.name) on \(listener.address) is left out:"] + listener.comments
+            comments += ["\(listener.name) on \(listener.address) is omitted:"] + listener.comments
         }
         for index in pools.indices { pools[index].leaveOutFiles(where: { !isThere($0) }, tell) }
     }
 }
 
 extension Site.Pool {
-    /// No authority issues a certificate for this name.
+    /// No CA issues a certificate for this name.
     private static let nobody: Setting = "ca-missing.invalid"
 
-    /// Leaves out files for TLS that are missing; without its authorities the pool trusts no backend.
+    /// Omits missing TLS files.
+    ///
+    /// A pool whose CA is missing trusts no backend.
     fileprivate mutating func leaveOutFiles(where isMissing: (String) -> Bool, _ tell: (String, String) -> Void) {
         for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
             guard let path = settings[key]?.text, isMissing(path) else { continue }
@@ -71,10 +73,10 @@ extension Site.Pool {
             if key == "tls.ca" { settings["tls.verify_depth"] = nil }
             comments.append("FILE MISSING: \(key): \(path)")
             if key == "tls.ca", settings["tls.verify"]?.text != "false" {
-                tell(path, "pool \(name) trusts no backend: put it there and import again")
+                tell(path, "pool \(name) trusts no backend: copy the file here and import again")
                 settings["tls.server_name"] = Self.nobody
             } else {
-                tell(path, "pool \(name) goes without it")
+                tell(path, "omitted from pool \(name)")
             }
             if settings["tls"] == nil { settings["tls.verify"] = "true" }
         }
@@ -82,12 +84,13 @@ extension Site.Pool {
 }
 
 extension Site.Listener {
-    /// What is said of a listener that has lost its TLS.
-    var closure: String { kind == .http ? "\(name) answers 503 to all requests" : "nothing listens for \(name)" }
+    /// The message for a listener that is disabled because its TLS settings are unusable.
+    var closure: String { kind == .http ? "\(name) returns 503 for all requests" : "nothing listens for \(name)" }
 
-    /// Takes away TLS that cannot be used, and lets nobody in without it.
+    /// Removes unusable TLS settings and denies all clients.
     ///
-    /// Routes for requests stay behind one for all clients, since `apus check` refuses any behind a route without a match.
+    /// HTTP routes are kept after a route that matches every client address, because `apus check` rejects routes after
+    /// one without a match.
     mutating func close(without tls: Setting) {
         settings["tls"] = nil
         let remedy = kind == .http ? "; or give the listener this key, and delete its first route" : ", which adds"
@@ -99,12 +102,12 @@ extension Site.Listener {
         var refusal = WrittenRoute.status(503, comments: ["Keeps the site from being served without TLS."])
         let everybody = Expression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
         refusal.match = Matcher().matches(everybody)?.first ?? Match()
-        // Nobody is asked for a password in plain text.
+        // Never prompt for a password over plaintext.
         if let key = Repair.guards.first(where: { settings[$0] != nil }) { refusal.settings[key] = "off" }
         routes.insert(refusal, at: 0)
     }
 
-    /// Files by which clients prove who they are.
+    /// The password and JWKS files that the listener uses.
     fileprivate var guardingFiles: [String] {
         let files = ([settings] + routes.map(\.settings)).flatMap { settings in
             ["basic_auth.users_file", "jwt.jwks_file"].compactMap { settings[$0]?.text }
@@ -112,7 +115,7 @@ extension Site.Listener {
         return files.reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     }
 
-    /// Leaves out pages for errors whose files are missing; clients get the usual ones.
+    /// Omits error pages whose files are missing, so that the defaults apply.
     fileprivate mutating func leaveOutPages(where isMissing: (String) -> Bool, _ tell: (String) -> Void) {
         var missing: [String] = []
         func leaveOut(_ settings: inout Settings) {

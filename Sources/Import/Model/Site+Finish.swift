@@ -1,26 +1,28 @@
 import ApusConfiguration
 
-// What is done when all files are read: a configuration needs at least one listener, one pool and one backend.
+// Completes the import: a configuration needs at least one listener, one pool and one backend.
 
 extension Site {
-    /// The address that is written where the files are a part that names no backends.
+    /// The backend address for a snippet that defines no backends.
     private static let placeholder = "127.0.0.1:8000"
     /// An address at which nothing ever listens.
     private static let nowhere = "unix:/run/apus/nowhere.sock"
-    /// Keys that routes may have in place of their pool's: where all routes to a pool agree, the pool gets them.
+    /// Pool keys that routes can override.
+    ///
+    /// A value shared by all routes to a pool moves to the pool.
     private static let poolKeys = ["timeouts.response", "timeouts.idle", "timeouts.tunnel", "retries"]
-    /// Keys that routes may have in place of their listener's.
+    /// Listener keys that routes can override.
     private static let listenerKeys =
         ["limits.body_size", "timeouts.body", "rate_limit", "client_limit"] + [
             "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
         ]
-    /// Those of them that make a difference to files, too.
+    /// The listener keys that also affect static file routes.
     private static let fileKeys: Set = ["rate_limit", "client_limit", "error_pages", "compression"]
 
-    /// Adds what is missing, and moves settings that all routes share to their pool or listener.
+    /// Adds required sections, and moves settings shared by all routes to their pool or listener.
     ///
-    /// Files without listeners are taken for a part of a configuration, which gets placeholders. Whole ones get nothing that would
-    /// listen, or lead requests, where nobody has said so.
+    /// Input without listeners is treated as a snippet and gets placeholders. A complete configuration never gains a
+    /// port or backend that the source did not specify.
     mutating func finish(_ remarks: Remarks) {
         let isPart = listeners.isEmpty && !hasListeners
         hasListeners = !isPart
@@ -35,14 +37,14 @@ extension Site {
             pools[index].settings["backends"] = [.text(isPart ? Self.placeholder : Self.nowhere)]
             pools[index].comments.append(
                 isPart
-                    ? "PLACEHOLDER: the files name no backends; write their addresses here."
+                    ? "PLACEHOLDER: the source has no backends; add their addresses here."
                     : "PLACEHOLDER: no request goes here; a configuration has at least one pool."
             )
         }
         if listeners.isEmpty {
             var listener = Listener(name: isPart ? "web" : "nowhere", address: isPart ? "0.0.0.0:8080" : Self.nowhere)
             listener.routes = isPart ? [.pool(pools[0].name)] : [.status(501)]
-            listener.comments = ["PLACEHOLDER: the files do not say where clients come in; write the address here."]
+            listener.comments = ["PLACEHOLDER: the source has no listen address; set it here."]
             listeners = [listener]
         }
         keepOutIPv4()
@@ -53,7 +55,7 @@ extension Site {
         }
     }
 
-    /// Closes listeners at `[::]` to IPv4 where the other program took none on that port.
+    /// Restricts `[::]` listeners to IPv6 if the source did not accept IPv4 on that port.
     private mutating func keepOutIPv4() {
         for (index, listener) in listeners.enumerated() where !listener.takesIPv4 && listener.address.hasPrefix("[::]:")
         {
@@ -63,7 +65,7 @@ extension Site {
         }
     }
 
-    /// Answers 501 where a route leads to a pool for which the files name no backends.
+    /// Replaces routes to pools without backends with a 501.
     private mutating func answerForMissingPools(_ remarks: Remarks) {
         let missing = Set(pools.filter { $0.settings["backends"] == nil }.map(\.name))
         for listener in listeners.indices {
@@ -71,7 +73,7 @@ extension Site {
                 let route = listeners[listener].routes[index]
                 guard let name = route.pools.first(where: missing.contains) else { continue }
                 let place = route.origin?.place ?? Place(file: "-", line: 1)
-                let advice = "the files name no backends for it: write the pool, and lead there"
+                let advice = "the source defines no backends for this pool: add the pool and route to it"
                 let comment = remarks.add(.unserved, "pool \(name)", at: place, advice)
                 if listeners[listener].kind == .http {
                     var answer = WrittenRoute.unserved(comment)
@@ -79,7 +81,7 @@ extension Site {
                     answer.comments = route.comments + answer.comments
                     listeners[listener].routes[index] = answer
                 } else {
-                    // Nor may a later route take its connections.
+                    // The route's connections must not fall through to later routes.
                     listeners[listener].routes.removeSubrange(index...)
                     listeners[listener].comments.append(comment)
                 }
@@ -111,7 +113,7 @@ extension Site {
             let values = routes.filter { $0.isForwarded || Self.fileKeys.contains(key) && $0.target["files"] != nil }
                 .map { $0.settings[key] }
             guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
-            // The listener's rules hold for the node's own answers too, which have fields of their own.
+            // Listener rules also apply to local responses, which have their own headers.
             let isForAll = key != "response_rules" || value.elements.allSatisfy(\.onlyRemoves)
             guard isForAll || routes.allSatisfy(\.isForwarded) else { continue }
             listeners[index].settings[key] = value
@@ -123,7 +125,6 @@ extension Site {
 }
 
 extension Setting {
-    /// Whether a rule for answers only takes fields away.
     fileprivate var onlyRemoves: Bool {
         settings.entries.map(\.key) == ["headers"] && settings["headers"]?.settings.entries.map(\.key) == ["remove"]
     }

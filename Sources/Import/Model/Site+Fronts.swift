@@ -1,20 +1,21 @@
 import ApusConfiguration
 
-// Fronts that have ended TLS and say so by X-Forwarded-Proto: other programs believe whoever sends that field.
+// Handles downstream proxies that terminate TLS and send X-Forwarded-Proto. The source products trust that header from
+// any client.
 
 extension Site {
-    /// Networks in which fronts usually are.
+    /// The networks in which downstream proxies usually run.
     static let usualFronts: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
 
-    /// Trusts fronts where routes or backends depend on what these say, as they did before.
+    /// Sets `trusted_proxies` if routes or backends depend on forwarded headers.
     ///
-    /// `program`: The program that asked for no addresses of fronts.
+    /// `program`: The source product's name, for the generated comment.
     mutating func trustFronts(_ remarks: Remarks, of program: String) {
         for index in listeners.indices where listeners[index].kind == .http {
             let listener = listeners[index]
             let isTold = ["trusted_proxies", "accept_proxy"].contains { listener.settings[$0] != nil }
             guard !isTold, listensToFronts || listener.routes.contains(where: dependsOnFronts) else { continue }
-            // Whoever names another client by X-Forwarded-For could get in where clients are told apart by address.
+            // A spoofed X-Forwarded-For could bypass routes that match on the client IP.
             guard !listener.routes.contains(where: { $0.match.client != nil }) else {
                 for route in listener.routes.indices {
                     if dependsOnFronts(listener.routes[route]) { listeners[index].routes[route].tellFronts(remarks) }
@@ -23,12 +24,12 @@ extension Site {
                 continue
             }
             listeners[index].settings["trusted_proxies"] = Self.usualFronts
-            let comment = "trusted_proxies: name the addresses of the front, which \(program) did not ask for."
+            let comment = "trusted_proxies: list your downstream proxies here; \(program) needed no such list."
             listeners[index].comments.append(comment)
         }
     }
 
-    /// Whether what a front says of a client decides on a route, or goes to backends.
+    /// Whether the route matches on X-Forwarded-* headers or passes their values to backends.
     private func dependsOnFronts(_ route: WrittenRoute) -> Bool {
         func isFronts(_ field: String) -> Bool {
             field.hasPrefix("x-forwarded-") && field != "x-forwarded-client-cert"
@@ -43,17 +44,17 @@ extension Site {
 }
 
 extension WrittenRoute {
-    /// Says that nobody is believed who says something of a client.
+    /// Reports that X-Forwarded-* headers are not trusted.
     fileprivate mutating func tellFronts(_ remarks: Remarks) {
         guard target["redirect.scheme"] != "https", let origin else { return }
-        let advice = "fields X-Forwarded- count only from fronts: write trusted_proxies with their addresses"
+        let advice = "X-Forwarded-* headers are accepted only from trusted proxies: set trusted_proxies"
         comments.append(remarks.add(.changed, origin.directive, at: origin.place, advice))
     }
 
-    /// Answers 501 in the place of a redirect to https that would never end, since nobody is told that a front has ended TLS.
+    /// Replaces an HTTPS redirect with a 501, because it would loop behind an untrusted proxy that terminates TLS.
     fileprivate mutating func endCircle(_ remarks: Remarks) {
         guard target["redirect.scheme"] == "https", let origin else { return }
-        let advice = "write trusted_proxies with the front's addresses, and redirect: {scheme: https}"
+        let advice = "set trusted_proxies to the downstream proxy's addresses, and redirect: {scheme: https}"
         let answer = Self.unserved(remarks.add(.unserved, origin.directive, at: origin.place, advice))
         (target, settings) = (answer.target, Settings())
         comments += answer.comments

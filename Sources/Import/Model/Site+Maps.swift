@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 extension Site {
-    /// Writes those of some maps that any text names, and those that these need.
+    /// Adds the maps that are referenced, directly or through other maps.
     mutating func add(maps: [String: Settings]) {
         var wanted = names(in: listeners.flatMap { $0.texts } + pools.flatMap { Setting.mapping($0.settings).texts })
         wanted += names(in: Setting.mapping(settings).texts)
@@ -20,7 +20,7 @@ extension Site {
 }
 
 extension Site.Listener {
-    /// All texts in which a map may be named.
+    /// All strings that may reference a map.
     fileprivate var texts: [String] {
         var texts: [String] = Setting.mapping(settings).texts
         for route in routes {
@@ -33,7 +33,7 @@ extension Site.Listener {
 }
 
 extension Setting {
-    /// The texts in it, however deep.
+    /// All strings in the setting, recursively.
     var texts: [String] {
         switch self {
         case .text(let text): [text]

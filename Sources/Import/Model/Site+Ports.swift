@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Servers of HAProxy without a port of their own: they are asked on the port that the client has asked.
+// HAProxy connects to a server without a port on the port that the client connected to.
 
 extension Site {
-    /// Gives them that port, which takes a pool for each port from which requests come.
+    /// Resolves relative server ports, creating one pool per listening port.
     mutating func resolvePorts() {
         for index in pools.indices where pools[index].asksClientsPort {
             let pool = pools[index]
@@ -30,7 +30,7 @@ extension Site {
 }
 
 extension Site.Listener {
-    /// The port that it listens on; nil for a Unix socket.
+    /// The listening port, or nil for a Unix socket.
     fileprivate var port: Int? { address.lastIndex(of: ":").flatMap { Int(address[address.index(after: $0)...]) } }
 }
 
@@ -39,7 +39,7 @@ extension Site.Pool {
         Setting.mapping(settings).texts.contains { $0.contains(HAProxyServer.clientsPort) }
     }
 
-    /// The settings with the port that clients have asked.
+    /// The settings with relative ports resolved against `port`.
     fileprivate func withPort(_ port: Int) -> Settings {
         func changed(_ setting: Setting) -> Setting {
             switch setting {
@@ -60,7 +60,6 @@ extension Site.Pool {
 }
 
 extension WrittenRoute {
-    /// Leads to another pool in the place of one.
     fileprivate mutating func rename(_ old: String, _ new: String) {
         if target["pool"]?.text == old { target["pool"] = .text(new) }
         guard case .list(let shares)? = target["pools"] else { return }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// The contents of another program's files in Apus's terms.
+/// The Apus configuration that an import builds.
 struct Site {
     /// The listeners, in the files' order.
     var listeners: [Listener] = []
@@ -10,47 +10,48 @@ struct Site {
     var settings = Settings()
     /// The comments that are written at the top.
     var comments: [String] = []
-    /// Whether the files say where clients come in, though it may not have been carried over.
+    /// Whether the source defines listeners, even if none could be imported.
     var hasListeners = false
-    /// Whether what a front says of clients went to backends as it came.
+    /// Whether the source passed X-Forwarded-* headers to backends unchanged.
     var listensToFronts = false
-    /// Whether backends' answers may lead the other program to another place of its own.
+    /// Whether backend responses could trigger internal redirects in the source.
     var hasInternalRedirects = false
-    /// The other program's defaults that were written out, since Apus has others.
+    /// The source product's defaults that were made explicit because Apus has different ones.
     private(set) var defaults = Settings()
 
     /// A listener with its routes.
     struct Listener: Equatable {
         var name: String
-        /// Whether it takes requests, connections or datagrams.
+        /// The protocol: HTTP, TCP or UDP.
         var kind = Kind.http
-        /// Where it listens.
         var address: String
-        /// Whether the other program took clients of IPv4 at an address such as `[::]:80`, as Apus does.
+        /// Whether the source accepted IPv4 clients on an address such as `[::]:80`, as Apus does.
         var takesIPv4 = true
-        /// Its keys but for address, protocol and routes.
+        /// All settings except the address, protocol and routes.
         var settings = Settings()
-        /// Its routes; the first that matches serves.
+        /// The routes.
+        ///
+        /// The first match wins.
         var routes: [WrittenRoute] = []
-        /// The comments that are written above it.
+        /// Comments to write above the listener.
         var comments: [String] = []
     }
 
-    /// What a listener accepts.
+    /// A listener's protocol.
     enum Kind: String {
         case http, tcp, udp
     }
 
-    /// Backends that serve the same.
+    /// An imported pool of backends.
     struct Pool: Equatable {
         var name: String
-        /// Its keys, `backends` among them.
+        /// All settings, including `backends`.
         var settings = Settings()
-        /// The comments that are written above it.
+        /// Comments to write above the pool.
         var comments: [String] = []
     }
 
-    /// Adds the other program's defaults where nothing else is said.
+    /// Adds the source product's defaults for keys that are unset.
     mutating func addDefaults(_ values: KeyValuePairs<String, Setting>, to settings: inout Settings) {
         for (path, value) in values where settings[path] == nil {
             settings[path] = value
@@ -58,11 +59,11 @@ struct Site {
         }
     }
 
-    /// Says at the top which defaults were written out.
+    /// Adds a comment that lists the defaults that were made explicit.
     mutating func tellDefaults(of program: String) {
         guard !defaults.isEmpty else { return }
         let all = Writer.flow(.mapping(defaults)).dropFirst().dropLast()
-        comments.append("Written out as \(program)'s defaults, and may go: \(all)")
+        comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")
     }
 
     /// The index of the pool with a name, which is created if it does not exist.
@@ -75,14 +76,14 @@ struct Site {
 
 /// Makes names that Apus accepts.
 enum Naming {
-    /// The accepted name that is closest to one of another program.
+    /// The closest valid Apus name.
     static func name(_ text: String) -> String {
         let plain = text.map { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) ? $0 : "-" }
         let name = String(plain.drop { !$0.isLetter && !$0.isNumber }.prefix(64))
         return name.isEmpty ? "unnamed" : name
     }
 
-    /// The name, or the first of its numbered forms that is not used yet.
+    /// The name, with a numeric suffix if it is already taken.
     static func free(_ wanted: String, taken: some Sequence<String>) -> String {
         let taken = Set(taken)
         let name = name(wanted)

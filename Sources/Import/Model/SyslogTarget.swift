@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// A syslog server, as other programs name it.
+/// A syslog server in the source configuration.
 struct SyslogTarget {
     /// A host with a port if there is one, or the path of a socket.
     var address: String
@@ -9,10 +9,10 @@ struct SyslogTarget {
     /// The program's name in each message.
     var tag: String?
 
-    /// The facilities that Apus has.
+    /// The facilities that Apus supports.
     private static let facilities = Set((0...7).map { "local\($0)" } + ["daemon", "user"])
 
-    /// The section `log.syslog`; nil where Apus's defaults do.
+    /// The `log.syslog` section, or nil if the defaults suffice.
     var settings: Setting? {
         var settings = Settings()
         if address.hasPrefix("/") || address.hasPrefix("unix:") {

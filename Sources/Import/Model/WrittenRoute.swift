@@ -1,21 +1,20 @@
 import ApusConfiguration
 
-/// A route as it will be written.
+/// A route in the generated configuration.
 struct WrittenRoute: Equatable {
-    /// The requests that it matches.
     var match = Match()
-    /// Where it leads: `files`, `pool`, `pools`, `redirect` or `respond`.
+    /// The action: `files`, `pool`, `pools`, `redirect` or `respond`.
     var target: Settings
-    /// Its other settings, by the keys of Apus.
+    /// All other settings, by Apus key.
     var settings = Settings()
-    /// The comments that are written above it.
+    /// Comments to write above the route.
     var comments: [String] = []
-    /// The directive that it was made from.
+    /// The source directive.
     var origin: Origin?
-    /// What its texts and its new path mean of the path that was asked.
+    /// The parts of the original path that templates and rewrites reference.
     var meaning = PathMeaning()
 
-    /// A directive and its place.
+    /// A directive and its source position.
     struct Origin: Equatable {
         var directive: String
         var place: Place
@@ -25,7 +24,7 @@ struct WrittenRoute: Equatable {
         Self(target: Settings(entries: [.init(key: "pool", value: .text(name))]))
     }
 
-    /// A route that answers with a status and no body.
+    /// A route that responds with a status and no body.
     static func status(_ status: Int, comments: [String] = []) -> Self {
         var route = Self(target: Settings())
         route.target["respond.status"] = .text("\(status)")
@@ -33,26 +32,26 @@ struct WrittenRoute: Equatable {
         return route
     }
 
-    /// A route in the place of one that cannot be carried over: no later route may take its requests.
+    /// A 501 placeholder for a route that cannot be imported, so that its requests do not fall through.
     static func unserved(_ comment: String) -> Self { .status(501, comments: [comment]) }
 
-    /// The pools that it leads to.
+    /// The pools that the route proxies to.
     var pools: [String] {
-        // A map says which pool.
+        // A map may select the pool at run time.
         if let pool = target["pool"]?.text { return pool.contains("${map:") ? [] : [pool] }
         return (target["pools"]?.elements ?? []).compactMap { $0.settings["pool"]?.text }
     }
 
-    /// Whether it refuses requests.
+    /// Whether the route responds with a status of 400 or above.
     var refuses: Bool { (target["respond.status"]?.text).flatMap(Int.init).map { $0 >= 400 } ?? false }
 
-    /// Whether the requests that it matches go to a backend.
+    /// Whether matching requests go to a backend.
     var isForwarded: Bool {
         target["redirect"] == nil && target["respond"] == nil && (target["files"] == nil || target["pool"] != nil)
     }
 }
 
-/// A part of what becomes the routes of a listener: a route with its condition, or several that share one.
+/// A node in the routing tree: a conditional route, or a group of steps that share a condition.
 indirect enum Step {
     /// Requests that meet the condition take the route.
     case route(Expression, WrittenRoute)

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// The condition of an `if`.
+/// Translates the condition of an nginx `if`.
 enum NginxCondition {
     /// The words in the parentheses; nil where there are none.
     static func words(of directive: NginxDirective) -> [String]? {
@@ -25,7 +25,7 @@ enum NginxCondition {
         }
     }
 
-    /// What `$1` means behind it; nil where it has no groups.
+    /// The capture groups that the condition defines, or nil if it has none.
     static func groups(of directive: NginxDirective, in scope: NginxScope) -> (groups: NginxScope.Groups, key: String)?
     {
         guard let words = words(of: directive), words.count == 3, ["~", "~*"].contains(words[1]),
@@ -52,13 +52,13 @@ enum NginxCondition {
         }
     }
 
-    /// The expression for a text that may stand for several others.
+    /// Applies a predicate to each value that a string with variables can expand to.
     private static func either(_ source: String, in scope: NginxScope, _ holds: (String) -> Expression) -> Expression {
         let values = scope.possible(source)
         return values.count == 1 ? holds(values[0].text) : NginxVariable.folded(values, holds)
     }
 
-    /// Whether a text, of variables or not, is one of some values.
+    /// A condition that a string, which may contain variables, equals one of the values.
     private static func value(_ text: String, isOneOf wanted: [String], in scope: NginxScope) -> Expression {
         return .any(
             wanted.map { wanted in

@@ -1,19 +1,19 @@
-/// A directive of nginx with its block.
+/// An nginx directive and its block.
 struct NginxDirective: Hashable {
     var name: String
-    /// The words after the name, without quotes.
+    /// The arguments, unquoted.
     var arguments: [String] = []
     /// The directives between its braces; nil for one that ends with a semicolon.
     var block: [NginxDirective]?
     var place: Place
 
-    /// The first word after the name; empty when there is none.
+    /// The first argument, or an empty string.
     var argument: String { arguments.first ?? "" }
     /// The directive in one line.
     var text: String { ([name] + arguments).joined(separator: " ") }
-    /// All directives in its block, however deep.
+    /// All directives in the block, recursively.
     var flat: [Self] { (block ?? []).flatMap { [$0] + $0.flat } }
-    /// Whether it leads clients to another address.
+    /// Whether the directive sends a redirect.
     var isRedirect: Bool {
         name == "return" && argument.hasPrefix("3")
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
@@ -60,11 +60,11 @@ struct NginxParser {
                 words.append(word)
                 continue
             case .close:
-                guard words.isEmpty else { throw failure("\(words[0]) has no semicolon before }", line: begin) }
-                guard !isWhole else { throw failure("} closes nothing", line: line) }
+                guard words.isEmpty else { throw failure("missing semicolon after \(words[0]), before }", line: begin) }
+                guard !isWhole else { throw failure("unexpected }", line: line) }
                 return directives
             case .semicolon where words.isEmpty: continue
-            case .open where words.isEmpty: throw failure("{ has no name before it", line: line)
+            case .open where words.isEmpty: throw failure("unexpected { without a directive name", line: line)
             case .semicolon, .open: break
             }
             var directive = NginxDirective(name: words[0], place: Place(file: file, line: begin))
@@ -79,8 +79,8 @@ struct NginxParser {
             directives.append(directive)
             words = []
         }
-        guard isWhole else { throw failure("{ has no } that closes it", line: start) }
-        guard words.isEmpty else { throw failure("\(words[0]) has no semicolon behind it", line: begin) }
+        guard isWhole else { throw failure("unclosed {", line: start) }
+        guard words.isEmpty else { throw failure("missing semicolon after \(words[0])", line: begin) }
         return directives
     }
 
@@ -147,9 +147,9 @@ struct NginxParser {
         return String(word)
     }
 
-    /// Adds a character to a word, or an escaped one.
+    /// Appends the next character to a word, resolving escapes.
     ///
-    /// Backslashes that belong to regular expressions stay.
+    /// Regex backslashes are preserved.
     private mutating func take(into word: inout String.UnicodeScalarView) {
         if text[index] == "\\", index + 1 < text.count {
             let next = text[index + 1]

@@ -1,29 +1,33 @@
 import ApusConfiguration
 
-/// A folder that nginx serves, as a route has it.
+/// An nginx `root` or `alias`, translated into a route's `files` settings.
 struct NginxFolder {
     /// The `root` or `alias`.
     let directive: NginxDirective?
     /// The absolute path, without a final `/`.
     let path: String
-    /// The beginning of the request's path that the folder stands for; nil where the whole path is below the folder.
+    /// The request path prefix that maps to the directory, or nil if the full path is appended.
     private(set) var prefix: String?
-    /// What is looked for below the folder in place of the request's path; nil for that path, or the rest of it.
+    /// The path to look up in the directory, or nil to use the request path or its remainder.
     private(set) var file: String?
-    /// Whether compressed files beside the others are sent.
+    /// Whether precompressed sibling files are served.
     var isPrecompressed = false
-    /// Media types by extensions.
+    /// Media types by file extension.
     var types = Settings()
     /// Names of index pages.
     var index: [String]
-    /// Where files are looked for, as `try` has it; empty for the usual places.
+    /// The paths for `files.try`.
+    ///
+    /// Empty for the defaults.
     private(set) var places: [String] = []
     /// Comments that are written above the route.
     var comments: [String] = []
 
-    /// The folder of a scope; nil for one whose path depends on how nginx was built, or begins with what a request has.
+    /// Finds a scope's document root.
     ///
-    /// `path`: Gives the absolute path for one in nginx's files.
+    /// Returns nil if it depends on nginx's build prefix or starts with a variable.
+    ///
+    /// `path`: Makes a path from the nginx configuration absolute.
     init?(_ scope: NginxScope, path absolute: (String) -> String) {
         let names = ["root", "alias"]
         guard let level = scope.levels.last(where: { $0.contains { names.contains($0.name) } }),
@@ -32,7 +36,7 @@ struct NginxFolder {
         self.directive = directive
         let text = directive.argument
         let isAlias = directive.name == "alias"
-        // An inner location takes the folder of the one around it, and what that one has replaced.
+        // A nested location inherits the enclosing location's directory and aliased prefix.
         let owner = scope.levels.joined().last { $0.name == "location" && $0.block == level }.map { NginxLocation($0) }
         guard text.hasPrefix("/") else { return nil }
         var folder = text
@@ -42,7 +46,7 @@ struct NginxFolder {
             guard !text.contains("$") else { return nil }
             prefix = owner?.text
         case (false, _), (true, .exact), (true, .expression):
-            // What a request has comes behind the last folder that is always the same.
+            // Split after the last constant directory; the rest depends on the request.
             guard let slash = text.prefix(while: { $0 != "$" }).lastIndex(of: "/"),
                 let rest = NginxText(scope: scope).template(String(text[slash...]))
             else { return nil }
@@ -55,10 +59,10 @@ struct NginxFolder {
         guard !path.isEmpty, path != "/" else { return nil }
     }
 
-    /// Whether the file's path below the folder is another one than that of the request.
+    /// Whether the file path within the directory differs from the request path.
     var changesPath: Bool { prefix != nil || file != nil }
 
-    /// Whether requests for folders get an index page, or another page.
+    /// Whether directory requests get an index or fallback page.
     var looksInFolders: Bool {
         places.isEmpty
             || places.contains { place in
@@ -66,7 +70,7 @@ struct NginxFolder {
             }
     }
 
-    /// Takes the places of `try_files`, in which `$uri` stands for the request's path.
+    /// Sets the `try_files` paths, in which `$uri` is the request path.
     mutating func `try`(_ places: [String]) {
         self.places = places.map { $0.replacing("$uri", with: Route.Files.path) }
         if self.places == Route.Files.usualPlaces { self.places = [] }
@@ -82,7 +86,7 @@ struct NginxFolder {
         return settings
     }
 
-    /// Lets a route look for the file's path below the folder.
+    /// Rewrites the route's path to the file path within the directory.
     func replacePath(of route: inout WrittenRoute) {
         if let prefix {
             route.settings["rewrite.path_prefix"] = "/"

@@ -1,54 +1,58 @@
 package import ApusConfiguration
 import Base
 
-/// Translates pieces of nginx's language that stand outside of a configuration, as in annotations of Ingresses.
+/// Translates standalone nginx snippets, such as those in Ingress annotations.
 ///
-/// Others write them, so they are data: they name no maps and no values but nginx's variables.
+/// They are untrusted, so they may reference only nginx variables, never Apus maps or variables.
 package enum NginxFragment {
-    /// What some directives do to the fields of answers, and what else they have.
+    /// A snippet's response header changes and unsupported directives.
     package struct Snippet: Sendable, Equatable {
         /// The keys of `response_headers`.
         package var responseHeaders = Settings()
-        /// Names of the directives that are not carried over.
+        /// The names of the directives that were not translated.
         package var lost: [String] = []
-        /// Whether one of them may keep clients out, or keep what they send from a backend.
+        /// Whether an unsupported directive may deny clients, or withhold client input from the backend.
         package var restrictsAccess = false
     }
 
-    /// Bytes of a text, and blocks in it; both bound the work for one that somebody made up.
+    /// The maximum bytes and blocks in a snippet, which bound the work for malicious input.
     private static let limits = (bytes: 16_384, blocks: 64)
-    /// Beginnings of the names of directives that decide who gets what.
+    /// Name prefixes of directives that affect access control.
     private static let guards = [
         "allow", "deny", "auth_", "satisfy", "return", "internal", "limit_", "valid_referers", "ssl_verify",
         "ssl_client", "modsecurity", "secure_link", "include", "proxy_set_header", "grpc_set_header", "proxy_pass",
         "more_clear_input", "more_set_input", "location",
     ]
 
-    /// A text with Apus's names in place of nginx's variables; nil where one has none.
+    /// Converts nginx variables to Apus variables.
     ///
-    /// `hasGroups`: Whether `$1` stands for a group of the path's expression.
+    /// Returns nil if one is unsupported.
+    ///
+    /// `hasGroups`: Whether `$1` refers to a capture group of the path regex.
     package static func template(_ text: String, hasGroups: Bool = false) -> String? {
         var translator = NginxText(scope: NginxScope(levels: []))
         translator.hasOwnGroups = hasGroups
         return plain(text).flatMap { translator.template($0) }.flatMap { $0.contains("${map:") ? nil : $0 }
     }
 
-    /// The same as a key of hashes.
+    /// Converts a string with nginx variables to a hash key.
     package static func key(_ text: String) -> String? {
         plain(text).flatMap(NginxText(scope: NginxScope(levels: [])).key).flatMap { $0.contains("${map:") ? nil : $0 }
     }
 
-    /// The keys of a route that does what `return STATUS TARGET` does; nil where a variable has no name in Apus.
+    /// The route action for `return STATUS TARGET`, or nil if a variable is unsupported.
     package static func redirect(to target: String, status: Int, hasGroups: Bool) -> Settings? {
         var translator = NginxText(scope: NginxScope(levels: []))
         translator.hasOwnGroups = hasGroups
         return plain(target).flatMap { translator.redirect(to: $0, status: status, keepsQuery: false) }?.target
     }
 
-    /// Bytes of a size such as `8m`.
+    /// Parses a size such as `8m` into bytes.
     package static func size(_ text: String) -> Int? { ForeignQuantity.size(text) }
 
-    /// Nil for a text that nginx would refuse.
+    /// Translates a snippet.
+    ///
+    /// Returns nil if it is invalid or too large.
     package static func snippet(_ text: String) -> Snippet? {
         guard text.utf8.count <= limits.bytes, text.utf8.count(where: { $0 == UInt8(ascii: "{") }) <= limits.blocks,
             let directives = try? NginxParser.directives(of: text, file: "")
@@ -64,7 +68,9 @@ package enum NginxFragment {
         return snippet
     }
 
-    /// A text with nginx's own variables for those that ingress-nginx sets; nil where it has a name of Apus already.
+    /// Replaces ingress-nginx variables with standard nginx ones.
+    ///
+    /// Returns nil if the string contains an Apus variable.
     private static func plain(_ text: String) -> String? {
         guard text.utf8.count <= limits.bytes else { return nil }
         guard text.contains("$") else { return text }
@@ -78,10 +84,12 @@ package enum NginxFragment {
 }
 
 extension NginxFragment.Snippet {
-    /// Carries a directive over; false where it does something else than set or remove fields of answers.
+    /// Applies a directive that sets or removes response headers.
+    ///
+    /// Returns false for any other.
     fileprivate mutating func apply(_ directive: NginxDirective) -> Bool {
         let arguments = directive.arguments
-        // Options limit them to some statuses or types.
+        // Options restrict the directive to certain statuses or content types.
         guard !arguments.isEmpty, !directive.argument.hasPrefix("-") else { return false }
         switch directive.name {
         case "add_header" where arguments.count >= 2:

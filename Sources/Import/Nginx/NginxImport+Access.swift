@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Which clients are let in.
+// Imports access control.
 
 extension NginxImport {
-    /// Routes that refuse the clients which are not let in.
+    /// The steps that deny unauthorized clients.
     func access(in scope: NginxScope) -> [Step] {
         var steps: [Step] = []
         let isRefused = Expression.not(isAllowed(in: scope)).resolved(Expression.Facts())
@@ -14,7 +14,7 @@ extension NginxImport {
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
             steps.append(.route(isRefused, route))
         }
-        // Where an address will do, those who have another one are refused if nothing else can be asked of them.
+        // With `satisfy any`, other addresses are denied if no supported authentication remains.
         let mayAddressDo = scope.last("satisfy")?.argument == "any" && !steps.isEmpty
         if let guardian = guardian(in: scope, mayAddressDo: mayAddressDo) {
             var route = WrittenRoute.status(403)
@@ -28,7 +28,7 @@ extension NginxImport {
         scope.levels.last { $0.contains { $0.name == "allow" || $0.name == "deny" } } ?? []
     }
 
-    /// The condition of clients that have an address which is let in.
+    /// The condition that the `allow` and `deny` rules admit the client IP.
     func isAllowed(in scope: NginxScope) -> Expression {
         rules(in: scope).reversed().reduce(Expression.constant(true)) { rest, rule in
             switch rule.name {
@@ -39,11 +39,11 @@ extension NginxImport {
         }.resolved(Expression.Facts())
     }
 
-    /// A directive in force that restricts access by anything else than the address.
+    /// An unsupported directive in effect that restricts access by something other than the client IP.
     private func guardian(in scope: NginxScope, mayAddressDo: Bool) -> NginxDirective? {
         if case .unusable(let directive, let advice)? = proof(in: scope) {
             if mayAddressDo {
-                let advice = "clients of other addresses are refused: \(advice)"
+                let advice = "clients from other addresses are denied: \(advice)"
                 remarks.add(.changed, directive.text, at: directive.place, advice)
                 return nil
             }
@@ -59,7 +59,7 @@ extension NginxImport {
         }.first
     }
 
-    /// `limit_except GET { deny all; }`: other methods than these are for some clients only.
+    /// Translates `limit_except GET { deny all; }`, which restricts all other methods.
     private func methods(_ limit: NginxDirective, in scope: NginxScope) -> [Step] {
         let others = Expression.not(limit.methods)
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
@@ -86,14 +86,14 @@ extension NginxDirective {
     }
 }
 
-/// Writes networks in Apus's form.
+/// Helpers for networks in CIDR notation.
 enum Network {
     /// The length of a network's prefix.
     static func length(_ text: String) -> Int {
         text.split(separator: "/").dropFirst().first.flatMap { Int($0) } ?? (text.contains(":") ? 128 : 32)
     }
 
-    /// A network in which the bits after the prefix are zero.
+    /// The network with its host bits cleared.
     static func written(_ text: String) -> String {
         let parts = text.split(separator: "/")
         let bytes = parts[0].split(separator: ".").compactMap { UInt32($0) }

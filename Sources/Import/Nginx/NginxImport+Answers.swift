@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// Settings for answers: pages for errors, compression, and redirects after a rewrite.
+// Imports response settings: error pages, compression, and Location and cookie rewriting.
 
 extension NginxImport {
-    /// The settings of a route for answers.
+    /// A route's response settings.
     ///
-    /// `seesHost`: Whether the backend sees another host than the client asked for.
+    /// `rewritesHost`: Whether the backend receives a different Host than the client sent.
     func answers(in scope: NginxScope, seesHost: Bool) -> Settings {
         var settings = errorPages(in: scope)
         settings["compression"] = compression(in: scope)
@@ -15,22 +15,22 @@ extension NginxImport {
 
     // MARK: Errors
 
-    /// The pages of `error_page`, and the statuses of backends that get them.
+    /// Imports `error_page` and the backend statuses to intercept.
     ///
-    /// `isForFiles`: Whether pages that stand for missing files are looked for with these.
+    /// `isForFiles`: Skips fallback pages for missing files, which `files.try` handles.
     func errorPages(in scope: NginxScope, isForFiles: Bool = false) -> Settings {
-        // The statuses that a proxy answers with by itself.
+        // The statuses that a proxy generates itself.
         let usual: Set = [500, 502, 503, 504]
         var settings = Settings()
         var statuses: [Int] = []
         for directive in scope.all("error_page") where !(isForFiles && directive.isForMissingFiles) {
-            // The service that lets clients in says where they sign in.
+            // With `auth_request`, the 401 page becomes the login URL.
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
             let codes = directive.arguments.dropLast().compactMap(Int.init)
             guard !codes.isEmpty, codes.count == directive.arguments.count - 1, codes.allSatisfy({ 400...599 ~= $0 }),
                 let path = pageFile(directive.arguments.last ?? "", in: scope)
             else {
-                let advice = "write files that end in .html, .json or .txt under error_pages"
+                let advice = "set error_pages to files that end in .html, .json or .txt"
                 remarks.add(.missing, directive.text, at: directive.place, advice)
                 continue
             }
@@ -46,7 +46,7 @@ extension NginxImport {
         return settings
     }
 
-    /// The file that nginx serves as a page; nil when it is no file, or of a type that Apus does not accept.
+    /// The file behind an error page URI, or nil if it is not a static file of a supported type.
     private func pageFile(_ page: String, in scope: NginxScope) -> String? {
         guard page.hasPrefix("/"), !page.contains("$"),
             [".html", ".htm", ".json", ".txt"].contains(where: page.lowercased().hasSuffix)
@@ -60,14 +60,16 @@ extension NginxImport {
         if let alias = block.last(where: { $0.name == "alias" })?.argument {
             return alias + page.dropFirst(location?.arguments.last?.count ?? 0)
         }
-        // Where Debian's nginx has its own pages.
+        // Fall back to the default root of Debian's nginx.
         let root = scope.entering(block).last("root")?.argument ?? "/usr/share/nginx/html"
         return root.hasPrefix("/") && !root.contains("$") ? Matcher.withoutFinalSlash(root) + page : nil
     }
 
     // MARK: Compression
 
-    /// The `compression` that `gzip` stands for; nil without one.
+    /// Translates `gzip` into `compression`.
+    ///
+    /// Returns nil if it is off.
     func compression(in scope: NginxScope) -> Setting? {
         guard scope.isOn("gzip") else { return nil }
         var settings = Settings()
@@ -102,7 +104,7 @@ extension NginxImport {
                 guard words.count == 2, !words[0].hasPrefix("~"), !words[0].isEmpty,
                     !words.contains(where: { $0.contains { "$; ".contains($0) } })
                 else {
-                    let advice = "write the texts themselves under rewrite_back.\(key)"
+                    let advice = "set rewrite_back.\(key) to literal values"
                     remarks.add(.missing, directive.text, at: directive.place, advice)
                     continue
                 }

@@ -1,10 +1,10 @@
 import ApusConfiguration
 import Base
 
-// Finds out where the requests of a location go.
+// Imports the content handler of a location.
 
 extension NginxImport {
-    /// The steps that refuse clients without access, and lead all others to what serves them.
+    /// The steps that deny unauthorized clients and send the rest to the content handler.
     func content(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
         let steps = asking(open(block, in: scope, location: location), in: scope)
         // Other methods may need a password, or have a backend of their own.
@@ -15,16 +15,16 @@ extension NginxImport {
         return [.group(limit.methods, steps), .group(.constant(true), others)]
     }
 
-    /// The same steps without authentication.
+    /// The content steps without authentication.
     private func open(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [Step] {
         let steps = access(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.refuses { return steps }
         let handlers = block.filter { Self.handlers.contains($0.name) && $0.argument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
-        // Beside a backend, `try_files` lets only requests for files that exist go there.
+        // Next to `proxy_pass`, `try_files` proxies only requests for existing files.
         let isTried = scope.tried != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
         if isTried, let tried = scope.tried, turns >= Self.turnMax || next(after: tried, in: scope) == nil {
-            let advice = "only requests for files that exist went to the backend: write a route with pool to send all"
+            let advice = "nginx proxied only requests for existing files: add a route with pool to proxy all"
             let comment = remarks.add(.unserved, tried.text, at: tried.place, advice)
             return steps + [.route(.constant(true), .unserved(comment))]
         }
@@ -32,7 +32,7 @@ extension NginxImport {
             switch directive.name {
             case "proxy_pass", "grpc_pass": return steps + proxied(directive, in: scope, location: location)
             case "stub_status", "api", "status":
-                let advice = "apus top and GET /metrics of the admin API tell this"
+                let advice = "use apus top or GET /metrics on the admin API"
                 let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
                 return steps + [.route(.constant(true), .unserved(comment))]
             default: return steps + [unserved(directive)]
@@ -42,35 +42,35 @@ extension NginxImport {
             turns += 1
             defer { turns -= 1 }
             let serving = next.directive.block ?? []
-            // A location with a name has the settings of the server, and not those of the place that leads there.
+            // A named location inherits from the server, not from the location that refers to it.
             var inner = scope.server.entering(serving)
             let comments = account(serving)
             let rewriting = rewriting(serving, in: &inner, location: next)
             var rest = rewriting.isOver ? [] : content(of: serving, in: inner, location: location)
-            // Who is not let into the server was refused already, unless this place has rules of its own.
+            // The server's access rules were already applied, unless this location overrides them.
             let hasRules = scope.levels.dropFirst(2).joined().contains { ["allow", "deny"].contains($0.name) }
             if !hasRules, rest.count > 1 { rest.removeFirst(min(access(in: scope.server).count, rest.count - 1)) }
             let all = Self.commented(rewriting.steps + rest, comments)
-            // Many write a place where there never is a file, so that all goes on.
+            // A common idiom names a nonexistent file, so that every request reaches the fallback.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
             if !isTried, let files = files(in: scope, location: location, next: all) { return steps + files }
             remarks.add(
                 .changed,
                 tried.text,
                 at: tried.place,
-                "files are not looked for here: all requests go on to the last place"
+                "files are not checked: all requests go to the fallback"
             )
             return steps + all
         }
         let own = ["try_files", "root", "alias", "index", "autoindex"].lazy.compactMap { name in
             block.last { $0.name == name }
         }.first
-        // Without a folder there is nothing to serve.
+        // Without a root there is nothing to serve.
         guard let place = own ?? scope.last("root") else { return steps + [nothing(in: scope)] }
         return steps + (files(in: scope, location: location) ?? [unserved(place)])
     }
 
-    /// The location of the application, to which requests go for which there is no file; nil where there is none.
+    /// The named proxy location that `try_files` falls back to, if any.
     private func next(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tried.arguments.last, !last.hasPrefix("=") else { return nil }
         let named = scope.levels.joined().filter { $0.name == "location" && $0.argument == last }.last
@@ -79,11 +79,11 @@ extension NginxImport {
         return found
     }
 
-    /// A step in the place of files, and of what speaks anything but HTTP.
+    /// A 501 step for static files that cannot be imported, or for an unsupported handler.
     private func unserved(_ directive: NginxDirective) -> Step {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
-        let reason = isFiles ? "Apus would serve other files" : "Apus does not do this"
-        let advice = "\(reason): let nginx go on with it on a port of its own, and lead there"
+        let reason = isFiles ? "Apus would serve other files" : "unsupported handler"
+        let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
         var route = WrittenRoute.unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
         route.origin = directive.origin
         return .route(.constant(true), route)
@@ -91,14 +91,14 @@ extension NginxImport {
 
     // MARK: Backends
 
-    /// The routes of a `proxy_pass`: one for each text that its variables may stand for.
+    /// The routes for a `proxy_pass`: one per possible value of its variables.
     private func proxied(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) -> [Step] {
         if let shares = split(directive, in: scope) { return [shares] }
         return scope.possible(directive.argument).map { possible in
             guard let target = NginxTarget(possible.text, isCall: directive.name == "grpc_pass"),
                 let pool = pool(for: target, in: scope)
             else {
-                let advice = "name the backends in a pool, and a route for each pool"
+                let advice = "list the backends in pools and add a route for each pool"
                 let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
                 return .route(possible.when, .unserved(comment))
             }
@@ -114,7 +114,7 @@ extension NginxImport {
         }
     }
 
-    /// `split_clients`: a share of the requests for each of several pools.
+    /// Translates `split_clients` into weighted pools.
     private func split(_ directive: NginxDirective, in scope: NginxScope) -> Step? {
         let splits = scope.levels.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.argument.contains($0.arguments[1]) }) else { return nil }
@@ -145,9 +145,9 @@ extension NginxImport {
         return .route(.constant(true), route)
     }
 
-    /// The path that a backend gets in place of what the location matched.
+    /// Replaces the part of the path that the location matched with the `proxy_pass` URI.
     ///
-    /// `isWhole`: Whether nginx takes it as it is, which it does where the URL has variables.
+    /// `isVerbatim`: Whether nginx uses the URI as is, which it does if the URL contains variables.
     private func rewrite(
         _ route: inout WrittenRoute,
         to path: String,
@@ -155,7 +155,7 @@ extension NginxImport {
         location: NginxLocation?,
         in scope: NginxScope
     ) {
-        // A path that a `rewrite` has changed goes before the one of the URL.
+        // A `rewrite` takes precedence over the `proxy_pass` URI.
         guard let location else { return }
         var path = path
         var hasQuery = false

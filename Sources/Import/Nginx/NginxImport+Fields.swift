@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// Header fields of requests and of answers.
+// Imports request and response headers.
 
 extension NginxImport {
-    /// Fields that Apus sends by itself, with the values that mean the same.
+    /// Headers that Apus sets automatically, with the equivalent nginx values.
     private static let ownFields: [String: Set<String>] = [
         "x-real-ip": ["$remote_addr", "$realip_remote_addr", "$http_x_real_ip"],
         "x-forwarded-for": ["$proxy_add_x_forwarded_for", "$remote_addr", "$http_x_forwarded_for"],
@@ -11,18 +11,18 @@ extension NginxImport {
         "x-forwarded-host": ["$host", "$http_host", "$server_name", "$http_x_forwarded_host"],
         "x-forwarded-port": ["$server_port", "$http_x_forwarded_port"],
     ]
-    /// Fields that belong to connections.
+    /// Hop-by-hop and framing headers.
     private static let connectionFields: Set = [
         "connection", "upgrade", "content-length", "keep-alive", "proxy-connection", "te", "trailer",
         "transfer-encoding", "expect",
     ]
 
-    /// Reads which fields a backend gets.
+    /// Imports the headers sent to the backend.
     func requestFields(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
         let fields = scope.all("proxy_set_header") + (target.isCall ? scope.all("grpc_set_header") : [])
         var host: String? = target.host
         if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
-            // Nor does nginx tell such a backend who the client is.
+            // nginx sends no forwarding headers in this case either.
             settings["request_headers.remove"] = .list(["*"] + Self.ownFields.keys.sorted().map { .text($0) })
         }
         for field in fields where field.arguments.count == 2 {
@@ -43,16 +43,16 @@ extension NginxImport {
         if !scope.isOn("underscores_in_headers") { Self.removeTwins(&settings) }
     }
 
-    /// Takes fields away that have underscores in place of hyphens in the name of one that is set or removed.
+    /// Removes the underscore variants of headers that are set or removed.
     ///
-    /// nginx drops them, and many backends take both for the same.
+    /// nginx drops them, and many backends treat `_` and `-` as the same.
     private static func removeTwins(_ settings: inout Settings) {
         let removed = (settings["request_headers.remove"]?.elements ?? []).compactMap(\.text)
         guard !removed.contains("*") else { return }
         let names = (settings["request_headers.set"]?.settings.entries.map(\.key) ?? []) + removed
         let twins = names.flatMap { name in
             let parts = name.lowercased().split(separator: "-").map(String.init)
-            // Longer names have too many.
+            // Longer names have too many variants.
             guard let first = parts.first, parts.count <= 5 else { return [String]() }
             let all = parts.dropFirst().reduce([first]) { names, part in
                 names.flatMap { ["\($0)-\(part)", "\($0)_\(part)"] }
@@ -63,7 +63,7 @@ extension NginxImport {
         settings.append(twins.map { .text($0) }, to: ["request_headers", "remove"])
     }
 
-    /// Takes a field that the node writes by itself from those that are removed.
+    /// Takes an automatic header off the removal list.
     private static func keep(_ name: String, in settings: inout Settings) {
         guard let removed = settings["request_headers.remove"]?.elements else { return }
         settings["request_headers.remove"] = .list(removed.filter { $0.text != name })
@@ -73,10 +73,10 @@ extension NginxImport {
         let name = field.argument
         func remove() { settings.append([.text(name)], to: ["request_headers", "remove"]) }
         if value.isEmpty { return remove() }
-        // A token's claim is told by `jwt`, and nothing where there is none.
+        // `jwt` sets claim headers. Without JWT authentication, remove the header.
         if value.hasPrefix("$jwt_claim_") { return scope.isOn("auth_jwt") ? () : remove() }
         if value.contains("remote_user") {
-            // Whoever was let in by a password is named by `basic_auth`, and nobody else is.
+            // Only `basic_auth` may supply the user name.
             if let user = userField(in: scope), let text = text(value, of: user, in: scope) {
                 if user.lowercased() != name.lowercased() { settings[["request_headers", "set", name]] = .text(text) }
                 return
@@ -84,10 +84,10 @@ extension NginxImport {
             return remove()
         }
         if let text = NginxText(scope: scope).template(value) {
-            // A service that knows the client names it by this field itself.
+            // The auth service already sets this header.
             let isSame = text == "${header:\(name.lowercased())}"
             if isSame, !value.contains("$http_") { return }
-            // The client's field goes on anyway, and nginx sends no empty one in place of a missing one.
+            // The client's header is forwarded anyway, and nginx omits it if it is empty.
             let isPassed = scope.isOn("proxy_pass_request_headers", otherwise: true)
             if isSame, isPassed, ["cookie", "authorization", "origin", "referer", "range"].contains(name.lowercased()) {
                 return
@@ -95,12 +95,12 @@ extension NginxImport {
             settings[["request_headers", "set", name]] = .text(text)
             return
         }
-        // What a client says by this name must not count in place of the value.
+        // Remove the header, so that clients cannot spoof it.
         remove()
-        remarks.add(.missing, field.text, at: field.place, "its variables have no counterpart: backends do not get it")
+        remarks.add(.missing, field.text, at: field.place, "unsupported variable: the header is not sent to backends")
     }
 
-    /// The field by which backends are told the user's name; nil where nobody is asked for a password.
+    /// The header that passes the user name to backends, or nil without basic authentication.
     func userField(in scope: NginxScope) -> String? {
         guard scope.isOn("auth_basic"), scope.last("auth_basic_user_file") != nil else { return nil }
         let fields = scope.all("proxy_set_header").filter { $0.arguments.last?.contains("remote_user") ?? false }
@@ -115,27 +115,27 @@ extension NginxImport {
         return NginxText(scope: scope).template(marked)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Statuses of answers that fields are added to unless `always` is written.
+    /// The statuses to which `add_header` applies without `always`.
     private static let goodStatuses = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
-    /// Changes of the header fields of answers.
+    /// The response header settings.
     ///
-    /// `status`: That of an answer of the node's own; nil for those of backends. `isForFiles`: Whether no backend answers.
+    /// `status`: The status of a local response; nil if proxied. `isForFiles`: Whether the route serves static files.
     func responseHeaders(in scope: NginxScope, status: Int? = nil, isForFiles: Bool = false) -> Settings {
         var settings = Settings()
         let isGood = status.map(Self.goodStatuses.contains)
         var good = Settings()
         for field in scope.all("add_header") where field.arguments.count >= 2 && !field.arguments[1].isEmpty {
             guard let value = NginxText(scope: scope).template(field.arguments[1]) else {
-                remarks.add(.missing, field.text, at: field.place, "its variables have no counterpart")
+                remarks.add(.missing, field.text, at: field.place, "unsupported variable")
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(
                 separator: " "
             )
-            // Nothing listens where it would lead.
+            // The imported listener does not serve HTTP/3.
             if field.argument.lowercased() == "alt-svc", line.contains("h3") { continue }
             if field.arguments.last == "always" || isGood == true {
                 settings.append([.text(line)], to: ["response_headers", "add", field.argument])
@@ -163,7 +163,7 @@ extension NginxImport {
                 "headers": ["remove": "x-accel-redirect"],
             ])
         }
-        // Fields that clients do not get. What is added by the same name comes behind that.
+        // Remove hidden headers first, so that headers added under the same name survive.
         let passed = scope.all("proxy_pass_header").map { $0.argument.lowercased() }
         let added =
             (settings["response_headers.add"] ?? .list([])).settings.entries + (good["add"]?.settings.entries ?? [])
@@ -177,7 +177,7 @@ extension NginxImport {
         return settings
     }
 
-    /// Fields of backends' answers that nginx passes on only when it is told to.
+    /// Backend response headers that nginx hides by default.
     private static let hidden = ["server", "x-accel-buffering", "x-accel-expires"]
 
     private func readExpires(
@@ -193,7 +193,7 @@ extension NginxImport {
             return
         }
         guard let value = Self.expiry(expires) else {
-            remarks.add(.missing, expires.text, at: expires.place, "write expires with a time in response_rules")
+            remarks.add(.missing, expires.text, at: expires.place, "set expires to a duration in response_rules")
             return
         }
         if status == nil {
@@ -205,7 +205,9 @@ extension NginxImport {
         }
     }
 
-    /// The value of `expires` for a time; nil for one that has no counterpart.
+    /// Translates an `expires` value.
+    ///
+    /// Returns nil if it is unsupported.
     static func expiry(_ expires: NginxDirective) -> Setting? {
         guard expires.arguments.count == 1 else { return nil }
         switch expires.argument {
@@ -216,7 +218,7 @@ extension NginxImport {
         }
     }
 
-    /// `charset`: added to the types of texts that name none.
+    /// Translates `charset`, which is appended to text content types that have none.
     private func charset(in scope: NginxScope) -> Setting? {
         guard let charset = scope.last("charset")?.argument, charset != "off", !charset.contains("$") else {
             return nil
@@ -225,7 +227,7 @@ extension NginxImport {
             "text/html", "text/xml", "text/plain", "text/vnd.wap.wml", "application/javascript", "application/rss+xml",
         ]
         var types = (scope.last("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
-        // The name of today for the same.
+        // The current name of the same media type.
         if types.contains("application/javascript") { types.append("text/javascript") }
         let expression = "(" + types.map(Pattern.escaped).joined(separator: "|") + ")"
         return ["replace": ["content-type": ["regex": .text(expression), "with": .text("${1}; charset=\(charset)")]]]

@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// Locations that serve files.
+// Imports locations that serve static files.
 
 extension NginxImport {
-    /// The steps for a location that serves files; nil where Apus would serve others.
+    /// The steps for a static file location, or nil if Apus would serve different files.
     ///
-    /// `next`: The steps of the location that has the requests for which there is no file.
+    /// `next`: The steps of the fallback location for missing files.
     func files(in scope: NginxScope, location: NginxLocation?, next: [Step]? = nil) -> [Step]? {
         guard var folder = NginxFolder(scope, path: path), let directive = folder.directive else { return nil }
         var route = WrittenRoute(target: Settings())
@@ -18,7 +18,7 @@ extension NginxImport {
             if let tried = scope.tried, proof(in: scope) == nil,
                 ["basic_auth", "forward_auth", "jwt"].contains(where: { other.settings[$0] != nil })
             {
-                let advice = "clients have to prove who they are for files, too; write a route for files alone"
+                let advice = "static files also require authentication; add a separate route for them"
                 remarks.add(.changed, tried.text, at: tried.place, advice)
             }
         } else {
@@ -40,7 +40,7 @@ extension NginxImport {
                 .missing,
                 list.text,
                 at: list.place,
-                "lists of what is in a folder are not shown: it counts as missing"
+                "directory listings are not supported: the directory is treated as not found"
             )
         }
         tellHidden(directive, in: scope, location: location)
@@ -57,7 +57,7 @@ extension NginxImport {
         return steps + [.route(.constant(true), route)]
     }
 
-    /// Requests for folders.
+    /// Matches paths that end in a slash.
     private static var folders: Expression { .condition(.path, [Pattern(kind: .suffix, text: "/")]) }
 
     /// The settings of a route for files.
@@ -74,7 +74,7 @@ extension NginxImport {
         return settings
     }
 
-    /// Says that files get the fields of the application's answers, where their location has others for them.
+    /// Reports that static files get the fallback's response headers, if their location sets different ones.
     private func compareFields(of route: WrittenRoute, in scope: NginxScope) {
         let own = responseHeaders(in: scope)
         let keys = ["response_headers", "response_rules"]
@@ -82,24 +82,24 @@ extension NginxImport {
             return
         }
         let advice =
-            "files get the same fields as the answers of what comes last; write a route for files alone for others"
+            "static files get the fallback's response headers; add a separate route to set others"
         remarks.add(.changed, tried.text, at: tried.place, advice)
     }
 
-    /// Whether a folder has an index page now.
+    /// Whether an index file currently exists in the directory.
     private func hasIndex(_ folder: NginxFolder) -> Bool {
         folder.index.contains { !surroundings.paths(matching: "\(folder.path)/\($0)").isEmpty }
     }
 
-    /// Says that names with a dot are hidden, unless nginx refuses them, too.
+    /// Reports that Apus hides dotfiles, unless nginx denies them too.
     private func tellHidden(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?) {
         if let place = scope.location(for: (location?.beginning ?? "") + "/.env"), !place.showsFiles { return }
         let advice =
-            "names that begin with a dot, but .well-known, get 404 or go to the backend; write hidden: true below files to show them"
+            "dotfiles other than .well-known get 404 or go to the backend; set files.hidden: true to serve them"
         remarks.add(.changed, directive.text, at: directive.place, advice)
     }
 
-    /// Says that pages are shown for folders though a location for the pages themselves leads elsewhere.
+    /// Reports that index and fallback pages are served even though their own location redirects.
     private func tellRedirects(from folder: NginxFolder, in scope: NginxScope, location: NginxLocation?) {
         guard folder.looksInFolders, location?.mayEndInSlash ?? true else { return }
         let pages = folder.index.map { (location?.beginning ?? "") + "/\($0)" } + folder.places.suffix(1)
@@ -107,23 +107,23 @@ extension NginxImport {
             guard let place = scope.location(for: page), place.directive != location?.directive,
                 place.directive.block?.contains(where: \.isRedirect) ?? false
             else { continue }
-            let advice = "it does not lead away from pages that are shown for another path, such as that of a folder"
+            let advice = "the redirect does not apply when the page is served as an index or fallback"
             remarks.add(.changed, place.directive.text, at: place.directive.place, advice)
         }
     }
 
-    // MARK: Code
+    // MARK: Scripts
 
-    /// Endings of files that other programs run.
+    /// File extensions of server-side scripts.
     private static let codeEndings = [".php", ".phtml", ".cgi", ".pl", ".py", ".rb", ".jsp", ".asp", ".aspx"]
 
-    /// Whether nginx would have a file run, or led its requests elsewhere, in place of sending it.
+    /// Whether nginx would execute, proxy or protect the file instead of simply sending it.
     func isCode(_ path: String, in scope: NginxScope) -> Bool {
         Self.codeEndings.contains(where: path.hasSuffix) || !(scope.location(for: path)?.showsFiles ?? true)
             || isGuarded(path, in: scope)
     }
 
-    /// Whether the location of a page asks clients for another proof than the place that leads there.
+    /// Whether the page's location requires different authentication than the referring location.
     private func isGuarded(_ path: String, in scope: NginxScope) -> Bool {
         guard let block = scope.location(for: path)?.directive.block, !scope.levels.contains(block) else {
             return false
@@ -134,10 +134,10 @@ extension NginxImport {
             && (names + ["auth_basic_user_file"]).contains { there.last($0)?.arguments != scope.last($0)?.arguments }
     }
 
-    /// Steps for what must not be sent as a file: index pages that nginx has run, and files of that kind.
+    /// Steps that prevent index scripts, and files with the same extension, from being served as source.
     private func codeSteps(_ folder: inout NginxFolder, in scope: NginxScope, location: NginxLocation?) -> [Step] {
         func isRun(_ name: String) -> Bool {
-            // An expression takes the page, too, unless another one before it is for code.
+            // A regex location also handles its index page, unless an earlier one handles scripts.
             if location?.kind == .expression { return Self.codeEndings.contains(where: name.hasSuffix) }
             let path = (location?.beginning ?? "") + "/\(name)"
             let isOwn = location != nil && scope.location(for: path)?.directive == location?.directive
@@ -150,8 +150,8 @@ extension NginxImport {
         var steps: [Step] = []
         let advice =
             isGuarded((location?.beginning ?? "") + "/\(code)", in: scope)
-            ? "only some clients may see \(code): write a route for folders that asks who they are"
-            : "Apus runs no code, and does not show it: let nginx go on with it on a port of its own, and lead there"
+            ? "\(code) is protected: add an authenticated route for directories"
+            : "Apus neither runs nor serves scripts: keep them in nginx on a separate port and proxy to it"
         if let dot = code.lastIndex(of: "."), scope.location(for: "/x" + code[dot...])?.servesFiles ?? true,
             Self.codeEndings.contains(String(code[dot...])), location?.mayEndInSlash ?? true
         {
@@ -159,7 +159,7 @@ extension NginxImport {
             let files = Pattern(kind: .suffix, text: String(code[dot...]))
             steps.append(.route(.condition(.path, [files]), .unserved(comment)))
         }
-        // An index page that is there now, and no such code, is what clients have got.
+        // If a static index exists and the script does not, nginx served the static index.
         if !isThere(code), folder.index.contains(where: isThere) { return steps }
         guard location?.mayEndInSlash ?? true else { return steps }
         let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
@@ -168,7 +168,9 @@ extension NginxImport {
 
     // MARK: try_files
 
-    /// Writes where `try_files` looks; returns what gets the requests without a file, nil for the next location.
+    /// Imports the `try_files` paths.
+    ///
+    /// Returns the route for missing files, or nil to use the fallback location.
     private func places(
         of directive: NginxDirective,
         in folder: inout NginxFolder,
@@ -184,7 +186,7 @@ extension NginxImport {
             places.append(page)
         } else if !hasNext {
             let advice =
-                "what is no file needs what Apus does not do: let nginx go on with it on a port of its own, and lead there"
+                "the fallback is not supported: keep it in nginx on a separate port and proxy to it"
             let comment = remarks.add(.unserved, directive.text, at: directive.place, advice)
             folder.comments.append(comment)
             rest = .status(501)
@@ -196,7 +198,7 @@ extension NginxImport {
                     .missing,
                     "\(place) of \(directive.text)",
                     at: directive.place,
-                    "no file is looked for there"
+                    "this path is not tried"
                 )
             }
             return isKnown
@@ -205,7 +207,7 @@ extension NginxImport {
         return rest
     }
 
-    /// The place below the folder of the page to which `try_files` leads last; nil for one that is no file there.
+    /// The path of the `try_files` fallback within the directory, or nil if it is not a static file there.
     private func page(_ text: String, of folder: NginxFolder, in scope: NginxScope) -> String? {
         let path = String(text.prefix { $0 != "?" })
         guard !path.isEmpty, !path.hasPrefix("@"), !isCode(path.replacing("$uri", with: "/x"), in: scope) else {
@@ -221,12 +223,12 @@ extension NginxImport {
             ? path : nil
     }
 
-    /// `error_page 404 =200 /index.html`: the page is one more place to look.
+    /// Translates `error_page 404 =200 /index.html` into an additional path to try.
     private func lookForMissingPage(_ folder: inout NginxFolder, in scope: NginxScope) {
         let pages = scope.all("error_page").filter(\.isForMissingFiles)
         guard let directive = pages.last else { return }
         guard let page = page(directive.arguments.last ?? "", of: folder, in: scope) else {
-            remarks.add(.missing, directive.text, at: directive.place, "write the page under files.try")
+            remarks.add(.missing, directive.text, at: directive.place, "add the page to files.try")
             return
         }
         folder.try(["$uri", "$uri/", page])
@@ -234,7 +236,7 @@ extension NginxImport {
 
     // MARK: Pages with a location of their own
 
-    /// Adds the fields that nginx gives to a page by the page's own location, though another path was asked.
+    /// Adds the headers from the location of an index or fallback page, which nginx reaches by internal redirect.
     private func addPageRules(
         _ route: inout WrittenRoute,
         _ folder: NginxFolder,
@@ -262,21 +264,21 @@ extension NginxImport {
         guard !pagesRules.isEmpty else { return }
         route.settings.append(pagesRules, to: ["response_rules"])
         let advice =
-            "all HTML pages of the location around it get its fields, not \(page) alone; "
-            + "they keep their own fields of other names, and get each name once"
+            "these headers apply to all HTML pages of the enclosing location, not only \(page); "
+            + "they replace headers of the same name and keep the others"
         remarks.add(.changed, place.directive.text, at: place.directive.place, advice)
     }
 }
 
 extension WrittenRoute {
-    /// Whether another path goes to a backend, or is looked for in a folder.
+    /// Whether the route rewrites the path or query.
     var changesPath: Bool {
         ["path", "path_prefix", "query"].contains { settings[["rewrite", $0]] != nil }
     }
 }
 
 extension NginxDirective {
-    /// Whether it is an `error_page` by which a page stands for files that are not there, as in `404 =200 /index.html`.
+    /// Whether this is an `error_page` fallback for missing files, as in `404 =200 /index.html`.
     var isForMissingFiles: Bool {
         name == "error_page" && arguments.contains("404") && arguments.contains { ["=", "=200"].contains($0) }
     }

@@ -1,11 +1,13 @@
 import ApusConfiguration
 
-// `if`: steps under a condition.
+// Imports `if` blocks.
 
 extension NginxImport {
-    /// The steps of an `if`; what it sets is known from then on.
+    /// The steps for an `if`.
     ///
-    /// `rest`: What is done behind it, also for requests that only get other settings by it.
+    /// Variables that it sets are added to the scope.
+    ///
+    /// `rest`: The following directives, which also run for requests whose settings the `if` merely changes.
     func conditional(
         _ directive: NginxDirective,
         before rest: [NginxDirective],
@@ -29,7 +31,7 @@ extension NginxImport {
         scope.groups = outerGroups
         var steps = rewriting(block, in: &inner, location: location)
         if !steps.isOver, Self.changesServing(block) {
-            // What serves the location's requests also serves these, with the settings of the `if`.
+            // The location's handler also serves these requests, with the settings of the `if`.
             let own = Self.serves(block) ? block : location?.directive.block ?? block
             let isOn = block.contains { $0.name == "break" }
             let later = rewriting(isOn ? [] : rest, in: &inner, location: location)
@@ -39,8 +41,8 @@ extension NginxImport {
         guard !steps.steps.isEmpty else { return [] }
         let restricts = steps.steps.contains { if case .route(_, let route) = $0 { route.refuses } else { false } }
         guard when.hasUnknown else { return [.group(when, Self.commented(steps.steps, comments))] }
-        // Nobody can say whose requests these are.
-        let advice = "write a route with a match for it"
+        // The condition is unsupported, so the matching requests are unknown.
+        let advice = "add a route with a match for it"
         let comment = remarks.add(restricts ? .refused : .unserved, directive.text, at: directive.place, advice)
         let answers = restricts ? Self.commented(steps.steps, [comment]) : [.route(.constant(true), .unserved(comment))]
         return [.group(when, answers)]
@@ -49,14 +51,14 @@ extension NginxImport {
     /// Whether a block has a directive that serves requests.
     static func serves(_ block: [NginxDirective]) -> Bool { block.contains { handlers.contains($0.name) } }
 
-    /// Directives that answer requests, or lead them to what does.
+    /// Content handler directives.
     static let handlers: Set = [
         "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "empty_gif",
         "random_index", "dav_methods", "image_filter", "perl", "js_content", "content_by_lua_block",
         "content_by_lua_file", "stub_status", "api", "status",
     ]
 
-    /// Whether an `if` has more than what is done before a request is served.
+    /// Whether an `if` contains more than rewrite-phase directives.
     private static func changesServing(_ block: [NginxDirective]) -> Bool {
         let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
         return block.contains { directive in
@@ -68,12 +70,14 @@ extension NginxImport {
         }
     }
 
-    /// Texts that stand for the file that a request asks for.
+    /// Expressions that refer to the requested file.
     private static let requestedFile: Set = [
         "$request_filename", "$document_root$uri", "$document_root/$uri", "$document_root$request_uri",
     ]
 
-    /// The steps of an `if` for requests without a file, which is what `try_files` is for; nil for any other one.
+    /// Translates an `if` that tests for a missing file as if it were `try_files`.
+    ///
+    /// Returns nil for other conditions.
     private func steps(forMissingFiles directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
         -> [Step]?
     {
@@ -99,7 +103,9 @@ extension NginxImport {
         return page.hasPrefix("/") && !page.contains("$") ? files(in: tried(String(page)), location: location) : nil
     }
 
-    /// The expression for a test of files such as `-f`; nil for any other condition.
+    /// Evaluates a file test such as `-f`.
+    ///
+    /// Returns nil for other conditions.
     private func fileTest(_ directive: NginxDirective, in scope: NginxScope) -> Expression? {
         guard let words = NginxCondition.words(of: directive), words.count == 2, words[0].contains(#/^!?-[fdex]$/#)
         else {
@@ -110,8 +116,8 @@ extension NginxImport {
         let isForEach = file.contains("$")
         let advice =
             isForEach
-            ? "no file is looked for: all requests are taken for those without one"
-            : "Apus looks for no file: write a route for the time when it is there"
+            ? "file tests are not supported: the file is assumed to be missing"
+            : "the file is tested only at import: add a route for when it exists"
         remarks.add(.changed, directive.text, at: directive.place, advice)
         let isThere = !isForEach && (try? surroundings.bytes(of: file)) != nil
         return .constant(isThere != words[0].hasPrefix("!"))

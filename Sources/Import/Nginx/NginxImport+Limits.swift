@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// What each client may have at a time.
+// Imports per-client concurrency limits.
 
 extension NginxImport {
-    /// The `client_limit` that `limit_conn` stands for; nil without one.
+    /// Translates `limit_conn` into `client_limit`, if present.
     ///
-    /// `unit`: What the listener counts, `connections` or `sessions`.
+    /// `unit`: `connections` or `sessions`.
     func clientLimit(in scope: NginxScope, of unit: String = "connections") -> Setting? {
         let zones = scope.levels.joined().filter { $0.name == "limit_conn_zone" }
         var found: Settings?
@@ -17,7 +17,7 @@ extension NginxImport {
             let name = "zone=\(limit.argument)"
             let zone = zones.last { zone in zone.arguments.contains { $0.split(separator: ":").first == name[...] } }
             guard let key = zone?.argument.filter({ !"${}".contains($0) }) else {
-                remarks.add(.missing, limit.text, at: limit.place, "its zone is not there; write a client_limit")
+                remarks.add(.missing, limit.text, at: limit.place, "undefined zone; set client_limit")
                 continue
             }
             var settings = Settings()
@@ -27,7 +27,7 @@ extension NginxImport {
             case .header(let name) where unit == "connections": settings["key.header"] = .text(name)
             case .cookie(let name) where unit == "connections": settings["key.cookie"] = .text(name)
             default:
-                let advice = "it holds for all clients together: write max_connections or max_requests for the listener"
+                let advice = "the limit is shared by all clients: set max_connections or max_requests on the listener"
                 remarks.add(.missing, limit.text, at: limit.place, advice)
                 continue
             }

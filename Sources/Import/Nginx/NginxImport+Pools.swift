@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// Upstreams, and backends that are named where they are used.
+// Imports `upstream` blocks and inline backend addresses.
 
 extension NginxImport {
     /// Reads an `upstream`.
@@ -60,12 +60,12 @@ extension NginxImport {
                     .missing,
                     server.text,
                     at: server.place,
-                    "slow_start needs a health_check; write both for the pool"
+                    "slow_start needs a health_check; set both for the pool"
                 )
             case "service": address = "_\(value)._tcp.\(server.argument)"
             case "resolve", "route": break
             default:
-                remarks.add(.missing, "\(name) of \(server.text)", at: server.place, "has no counterpart that is known")
+                remarks.add(.missing, "\(name) of \(server.text)", at: server.place, "has no known equivalent")
             }
         }
         if address.hasPrefix("_") { return ["srv": .text(address)] }
@@ -89,14 +89,14 @@ extension NginxImport {
                 return
             }
             pool.comments.append(
-                remarks.add(.changed, hash.text, at: hash.place, "goes by the client's address instead")
+                remarks.add(.changed, hash.text, at: hash.place, "the client IP is used as the key instead")
             )
         }
     }
 
     private func readSticky(_ sticky: NginxDirective, _ pool: inout Site.Pool) {
         guard sticky.argument == "cookie", sticky.arguments.count > 1 else {
-            let advice = "write sticky.app_cookie with the name of the application's cookie"
+            let advice = "set sticky.app_cookie to the name of the application's cookie"
             pool.comments.append(remarks.add(.missing, sticky.text, at: sticky.place, advice))
             return
         }
@@ -114,7 +114,9 @@ extension NginxImport {
         }
     }
 
-    /// The pool for a target: that of the upstream with its name, or one of its own; nil when the target has no address.
+    /// The pool for a target: the upstream of that name, or a new pool.
+    ///
+    /// Nil if the target has no address.
     func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
         let kind = (target.isSecure ? "s" : "") + (target.isCall ? "c" : "")
         let key = target.authority + "|" + kind
@@ -173,7 +175,7 @@ extension NginxImport {
     private func tls(in scope: NginxScope, target: NginxTarget) -> Settings {
         var tls = Settings()
         let kind = target.isCall ? "grpc_ssl_" : "proxy_ssl_"
-        // nginx verifies no certificate unless told.
+        // nginx does not verify backend certificates by default.
         if !scope.isOn(kind + "verify") {
             tls["verify"] = "false"
         } else {
@@ -193,7 +195,7 @@ extension NginxImport {
         return tls
     }
 
-    /// `health_check` of the commercial nginx.
+    /// Imports the `health_check` directive of NGINX Plus.
     private func readCheck(in scope: NginxScope, _ pool: inout Site.Pool) {
         guard let check = scope.last("health_check"), pool.settings["health_check"] == nil else { return }
         var settings = Settings(entries: [.init(key: "path", value: "/")])
@@ -204,7 +206,7 @@ extension NginxImport {
             if parts[0] == "interval" { settings["interval"] = Conversion.seconds.value([parts[1]]) }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
-                remarks.add(.missing, check.text, at: check.place, "write health_check.expected_statuses and expect")
+                remarks.add(.missing, check.text, at: check.place, "set health_check.expected_statuses and expect")
             }
         }
         settings["expected_statuses"] = "200-399"

@@ -3,17 +3,17 @@ import ApusConfiguration
 // Authentication by `auth_basic` and `auth_request`.
 
 extension NginxImport {
-    /// A key of Apus with its value, or the directive for which there is none.
+    /// An Apus authentication setting, or the directive that could not be translated.
     enum Proof {
         case key(String, Setting)
         case unusable(NginxDirective, advice: String)
     }
 
-    /// The steps with the authentication that nginx asks for, if any.
+    /// Adds the scope's authentication, if any, to the steps.
     func asking(_ steps: [Step], in scope: NginxScope) -> [Step] {
         guard case .key(let key, let value)? = proof(in: scope) else { return steps }
         let proven = asking(steps, for: key, value)
-        // Where either will do, clients of certain addresses are not asked.
+        // With `satisfy any`, allowed addresses skip authentication.
         return isEitherEnough(in: scope)
             ? [.group(isAllowed(in: scope), steps), .group(.constant(true), proven)] : proven
     }
@@ -31,13 +31,13 @@ extension NginxImport {
         }
     }
 
-    /// Whether clients of certain addresses are let in without a proof, and all others with one.
+    /// Whether either an allowed address or valid credentials are sufficient.
     func isEitherEnough(in scope: NginxScope) -> Bool {
         guard scope.last("satisfy")?.argument == "any", case .key? = proof(in: scope) else { return false }
         return isAllowed(in: scope) != .constant(true)
     }
 
-    /// How clients authenticate; nil where they need not.
+    /// The scope's authentication, or nil if it requires none.
     func proof(in scope: NginxScope) -> Proof? {
         func inForce(_ name: String) -> NginxDirective? {
             scope.last(name).flatMap { $0.argument == "off" ? nil : $0 }
@@ -46,7 +46,7 @@ extension NginxImport {
         guard let directive = password ?? service ?? token else { return nil }
         let all = [password, service, token].compactMap { $0 }
         if all.count > 1 {
-            return .unusable(all[1], advice: "a route asks for a password, a service or a token: keep one")
+            return .unusable(all[1], advice: "a route supports only one of basic_auth, forward_auth and jwt")
         }
         return password.map { passwords($0, in: scope) } ?? service.map { self.service($0, in: scope) }
             ?? tokens(directive, in: scope)
@@ -54,7 +54,7 @@ extension NginxImport {
 
     private func passwords(_ directive: NginxDirective, in scope: NginxScope) -> Proof {
         guard let file = scope.last("auth_basic_user_file")?.argument, !file.isEmpty, !file.contains("$") else {
-            return .unusable(directive, advice: "name the file of users under basic_auth")
+            return .unusable(directive, advice: "set basic_auth.users_file")
         }
         var settings = Settings()
         settings["users_file"] = .text(path(file))
@@ -63,7 +63,7 @@ extension NginxImport {
         return .key("basic_auth", .mapping(settings))
     }
 
-    /// `auth_jwt`, with a file of keys or a place where they are.
+    /// Translates `auth_jwt` with a JWKS file or URL.
     private func tokens(_ directive: NginxDirective, in scope: NginxScope) -> Proof {
         var settings = Settings()
         if let file = scope.last("auth_jwt_key_file")?.argument, !file.contains("$") {
@@ -75,17 +75,17 @@ extension NginxImport {
         {
             settings["jwks_url"] = .text(pass.argument)
         } else {
-            return .unusable(directive, advice: "name the keys under jwt")
+            return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
         }
         settings["leeway"] = scope.last("auth_jwt_leeway").flatMap { Conversion.seconds.value($0.arguments) }
         if let token = directive.arguments.last(where: { $0.hasPrefix("token=") })?.dropFirst(6) {
             switch NginxVariable.subject(token.filter { !"${}".contains($0) }) {
             case .cookie(let name): settings["cookie"] = .text(name)
             case .query(let name): settings["query"] = .text(name)
-            default: return .unusable(directive, advice: "tokens are in Authorization, a cookie or the query")
+            default: return .unusable(directive, advice: "the token must be in Authorization, a cookie or the query")
             }
         }
-        // Fields that have claims of the token.
+        // Headers that carry JWT claims.
         for field in scope.all("proxy_set_header") where field.arguments.count == 2 {
             guard let name = field.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
             settings[["claim_headers", field.argument]] = .text(String(name))
@@ -97,7 +97,7 @@ extension NginxImport {
         let places = scope.levels.joined().filter { $0.name == "location" }
         let exact = places.last { $0.arguments.last == directive.argument }
         let place = exact ?? scope.location(for: directive.argument)?.directive
-        // The place may go on to one with a name.
+        // The location may fall back to a named location.
         let name = place?.block?.last { $0.name == "try_files" }?.arguments.last
         let next = name.flatMap { name in places.last { $0.argument == name } }
         guard
@@ -105,7 +105,7 @@ extension NginxImport {
                 ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !hasPath(pass),
             let target = NginxTarget(pass.argument, isCall: false), target.path?.contains("$") != true,
             let pool = pool(for: target, in: scope)
-        else { return .unusable(directive, advice: "name the service's pool under forward_auth") }
+        else { return .unusable(directive, advice: "set forward_auth.pool to the auth service") }
         var settings = Settings()
         settings["pool"] = .text(pool)
         settings["path"] = .text(target.path ?? directive.argument)
@@ -115,12 +115,12 @@ extension NginxImport {
         return .key("forward_auth", .mapping(settings))
     }
 
-    /// Whether a `proxy_pass` has a path, which takes the place of what a location matched.
+    /// Whether a `proxy_pass` has a URI, which replaces the matched part of the path.
     private func hasPath(_ pass: NginxDirective) -> Bool {
         !(NginxTarget(pass.argument, isCall: false)?.path ?? "").isEmpty
     }
 
-    /// Where clients go that the service answers 401: a page for that error, or the place where its location leads.
+    /// The login URL for a 401 from the auth service: the error page, or the target of its named location.
     private func signIn(in scope: NginxScope, _ places: [NginxDirective]) -> String? {
         guard let page = scope.all("error_page").last(where: { $0.arguments.contains("401") })?.arguments.last else {
             return nil

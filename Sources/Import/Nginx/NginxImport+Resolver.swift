@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-// `resolver`: the name servers that are asked for backends.
+// Imports the `resolver` directive.
 
 extension NginxImport {
-    /// Reads which name servers nginx asks while it serves requests.
+    /// Imports the DNS servers that nginx queries at run time.
     func readResolver(_ main: [NginxDirective]) {
         let all = main.flatMap { [$0] + $0.flat }
         guard let resolver = all.first(where: { $0.name == "resolver" }) else { return }
@@ -16,13 +16,13 @@ extension NginxImport {
             }
         }
         guard isAsked else {
-            remarks.add(.unneeded, resolver.text, at: resolver.place, "no name of a backend is looked up there")
+            remarks.add(.unneeded, resolver.text, at: resolver.place, "no backend name is resolved with it")
             return
         }
         let servers = resolver.arguments.filter { !$0.contains("=") }
         let known = servers.filter { $0.contains(#/^([0-9.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?$/#) }
         guard !known.isEmpty else {
-            let advice = "write the addresses of name servers under resolver.servers; now the system's are asked"
+            let advice = "the system's DNS servers are used; set resolver.servers to IP addresses"
             remarks.add(.missing, resolver.text, at: resolver.place, advice)
             return
         }
@@ -34,7 +34,7 @@ extension NginxImport {
             remarks.add(.changed, resolver.text, at: resolver.place, "IPv6 addresses of backends are used, too")
         }
         for other in all where other.name == "resolver" && other.arguments != resolver.arguments {
-            remarks.add(.changed, other.text, at: other.place, "all names are asked of the first resolver")
+            remarks.add(.changed, other.text, at: other.place, "the first resolver is used for all names")
         }
     }
 }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// `rewrite`: redirects, and other paths for backends.
+// Imports `rewrite` as redirects and path rewrites.
 
 extension NginxImport {
     /// The steps of a `rewrite` in a server or a location.
@@ -16,17 +16,17 @@ extension NginxImport {
         }
         let isRedirect = ["redirect", "permanent"].contains(flag) || words[1].contains(#/^(https?|\$scheme):/#)
         if isRedirect {
-            // A route for /path/ has /path too, which may have a location of its own.
+            // A route for /path/ also matches /path, which may have its own location.
             if let old = rewrite.replaced, scope.location(for: old)?.text == old {
                 rewrite.prefix = nil
                 rewrite.condition = .condition(.path, [Pattern(kind: .expression, text: words[0])])
             }
             let status = flag == "permanent" ? 301 : 302
             guard var route = NginxText(scope: inner).redirect(to: rewrite.target, status: status, keepsQuery: true)
-            else { return [.route(rewrite.condition, unserved("its variables have no counterpart"))] }
+            else { return [.route(rewrite.condition, unserved("unsupported variable"))] }
             (route.settings, route.origin) = (responseHeaders(in: scope, status: status), directive.origin)
             route.meaning.groups = rewrite.expression
-            // What only replaces a prefix needs no group.
+            // A prefix replacement needs no capture group.
             if rewrite.prefix != nil, let path = route.target["redirect.path"]?.text,
                 path.hasSuffix("/${1}") || path == "${1}"
             {
@@ -39,14 +39,14 @@ extension NginxImport {
         }
         guard let target = NginxText(scope: inner).template(rewrite.target),
             let steps = followed(directive, rewrite, target, in: scope, location: location)
-        else { return [.route(rewrite.condition, unserved("write a route with rewrite.path"))] }
+        else { return [.route(rewrite.condition, unserved("add a route with rewrite.path"))] }
         let changed = steps.map { step in
-            rewriting(step, rewrite, target) { unserved("nginx answers 500 here: write root in place of alias") }
+            rewriting(step, rewrite, target) { unserved("nginx returns 500 here: use root instead of alias") }
         }
         return [.group(rewrite.condition, changed)]
     }
 
-    /// What serves a request whose path was rewritten.
+    /// The steps that serve a request after its path is rewritten.
     private func followed(
         _ directive: NginxDirective,
         _ rewrite: PathChange,
@@ -59,14 +59,14 @@ extension NginxImport {
         defer { turns -= 1 }
         let block = scope.levels.last ?? []
         let flag = directive.arguments.count > 2 ? directive.arguments[2] : ""
-        // Without a flag the new path counts when all directives are through, unless a `break` keeps the request here.
+        // Without a flag, the location search restarts after the last directive, unless a `break` follows.
         let rest = block.drop { $0 != directive }
         let stays = flag == "break" || flag.isEmpty && rest.contains { $0.name == "break" }
         if stays, let location {
             let own = Self.serves(block) ? block : location.directive.block ?? []
             return content(of: own, in: scope, location: nil)
         }
-        // The locations are looked at anew, with the new path: they are those of the server, right below http.
+        // Search the server's locations again with the new path.
         guard scope.levels.count > 1 else { return nil }
         let outer = NginxScope(levels: Array(scope.levels.prefix(2)), made: scope.made)
         let search = Search(directive: directive, rewrite: rewrite, target: target, origin: location)
@@ -75,23 +75,24 @@ extension NginxImport {
         return found.steps + content(of: scope.levels[1], in: scope.server, location: nil)
     }
 
-    /// A new path for which a location is looked for.
+    /// A search for the location that matches a rewritten path.
     private struct Search {
         var directive: NginxDirective
         var rewrite: PathChange
-        /// The new path with Apus's variables.
+        /// The new path with Apus variables.
         var target: String
         /// The location that has the `rewrite`.
         var origin: NginxLocation?
 
-        /// What all new paths begin with.
+        /// The literal prefix of the rewritten path.
         var beginning: Substring { rewrite.target.prefix { $0 != "$" && $0 != "?" } }
-        /// Whether the new path has something of the request.
+        /// Whether the rewritten path depends on the request.
         var varies: Bool { rewrite.target.prefix { $0 != "?" }.contains("$") }
     }
 
-    /// The steps of the locations in a block that new paths may belong to, and whether no request gets past them; nil where the
-    /// location for all of them cannot be followed.
+    /// The steps of the locations that the rewritten path may match, and whether they handle every request.
+    ///
+    /// Returns nil if a location that matches all such paths cannot be translated.
     private func locations(for search: Search, in scope: NginxScope) -> (steps: [Step], isOver: Bool)? {
         var steps: [Step] = []
         let beginning = search.beginning
@@ -102,7 +103,7 @@ extension NginxImport {
             let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
             if isForAll { return own.map { (steps + $0, true) } }
             func unserved() -> [Step] {
-                let advice = "some new paths belong to \(next.directive.text): write a route with rewrite.path for them"
+                let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"
                 let comment = remarks.add(.unserved, search.directive.text, at: search.directive.place, advice)
                 return [.route(.constant(true), .unserved(comment))]
             }
@@ -111,7 +112,7 @@ extension NginxImport {
         return (steps, false)
     }
 
-    /// The requests whose new path belongs to a location: one map makes that path, and another one compares it.
+    /// A condition that the rewritten path, computed by a generated map, matches the location.
     private func condition(of location: NginxLocation, for search: Search) -> Expression {
         guard case .condition(let condition) = location.condition else { return location.condition }
         let target = String(search.target.prefix { $0 != "?" })
@@ -119,14 +120,14 @@ extension NginxImport {
         return .condition(.map(path), condition.patterns)
     }
 
-    /// What a location does with requests that have a new path; nil where that cannot be followed.
+    /// A location's steps for rewritten requests, or nil if they cannot be translated.
     private func steps(of next: NginxLocation, for search: Search, in scope: NginxScope) -> [Step]? {
         guard let inner = locations(for: search, in: scope) else { return nil }
         if inner.isOver { return inner.steps }
         let serving = next.directive.block ?? []
-        // In the location that it comes from, the request does not match the expression again.
+        // Assume that the rewrite does not match again in its own location.
         if next.directive != search.origin?.directive {
-            // What would be rewritten again is no part of the path that was asked.
+            // A second rewrite cannot be expressed in terms of the original path.
             if serving.contains(where: { $0.name == "rewrite" && search.beginning.mayMatch($0.argument) }) {
                 return nil
             }
@@ -139,7 +140,9 @@ extension NginxImport {
         return inner.steps + content(of: serving, in: scope, location: next)
     }
 
-    /// The step with the new path; `unserved`: Gives what stands in the place of files that cannot be found by it.
+    /// Applies the rewrite to a step.
+    ///
+    /// `unserved` replaces static file routes that cannot use the new path.
     private func rewriting(_ step: Step, _ rewrite: PathChange, _ target: String, unserved: () -> WrittenRoute) -> Step
     {
         switch step {
@@ -150,7 +153,7 @@ extension NginxImport {
             var target = target
             let isElsewhere = route.target["files"] != nil && route.changesPath
             if isElsewhere {
-                // A folder by the request's values stands before the path. By a new path nginx finds no file of an `alias`.
+                // A root with variables is prepended to the path. With `alias`, nginx finds no file after a rewrite.
                 guard let own = route.settings["rewrite.path"]?.text, own.hasSuffix("${path}") else {
                     return .route(when, unserved())
                 }
@@ -164,7 +167,7 @@ extension NginxImport {
                 let parts = target.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
                 route.settings["rewrite.path"] = .text(String(parts[0]))
                 route.meaning.groups = rewrite.expression
-                // The client's query stays behind the new one, unless the target ends with a ?.
+                // The original query is appended, unless the target ends with `?`.
                 if parts.count == 2 {
                     let query = String(parts[1])
                     let own = query.hasSuffix("?") || query.isEmpty ? String(query.dropLast()) : "\(query)&${query}"
@@ -177,7 +180,7 @@ extension NginxImport {
 }
 
 extension Substring {
-    /// Whether an expression may match a path that begins so.
+    /// Whether a regex may match a path that starts with this prefix.
     fileprivate func mayMatch(_ expression: String) -> Bool {
         guard let start = expression.prefixMatch(of: #/\^([A-Za-z0-9_\/\-]*)(?=$|[^?*+{}])/#)?.output.1.lowercased()
         else { return true }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// Servers, which share addresses, become listeners with routes by host.
+// Merges servers that share an address into one listener with routes by host.
 
 extension NginxImport {
     /// A server with one of its addresses.
@@ -29,7 +29,7 @@ extension NginxImport {
                 let own = entries.removeValue(forKey: address) ?? []
                 let places = Set(own.map(\.server.place))
                 if places != Set(others.map(\.server.place)), let first = others.first?.server {
-                    let advice = "servers of \(address) and of \(both) get the clients of both: write match.client"
+                    let advice = "servers on \(address) and \(both) are merged: separate them with match.client"
                     remarks.add(.changed, "listen", at: first.place, advice)
                 }
                 entries[both] = own + others.filter { !places.contains($0.server.place) }
@@ -67,7 +67,7 @@ extension NginxImport {
         if let port = listen.port, ![80, 443].contains(port),
             fields.contains(where: { $0.arguments == ["Host", "$host"] })
         {
-            listener.comments.append("Backends get the Host field with its port, which $host leaves out.")
+            listener.comments.append("Backends get the Host header with its port, which $host leaves out.")
         }
         let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
         let ordered = others.enumerated().sorted { one, other in
@@ -81,7 +81,7 @@ extension NginxImport {
         return listener
     }
 
-    /// Says what becomes of answers that lead nginx itself to a location for nobody else.
+    /// Reports `internal` locations that are reached through X-Accel-Redirect.
     private func tellInternalRedirects(_ server: NginxDirective) {
         let all = server.flat
         let users = ["error_page", "auth_request", "mirror", "auth_jwt_key_request", "try_files"]
@@ -91,7 +91,7 @@ extension NginxImport {
             guard !pages.contains(where: { $0.hasPrefix(text) }) else { continue }
             guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
             let advice =
-                "answers that lead here by X-Accel-Redirect are answered 501; let the backend send the file itself"
+                "responses with X-Accel-Redirect become 501; let the backend send the file itself"
             remarks.add(.unserved, location.text, at: mark.place, advice)
             site.hasInternalRedirects = true
         }
@@ -99,7 +99,7 @@ extension NginxImport {
 
     // MARK: Hosts
 
-    /// The hosts that a server is for; nil for one that has no name.
+    /// The host condition from `server_name`, or nil if the server has no name.
     static func hosts(of server: NginxDirective) -> Expression? {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         let patterns = names.flatMap { name -> [Pattern] in
@@ -115,7 +115,7 @@ extension NginxImport {
         return patterns.isEmpty ? nil : .condition(.host, patterns)
     }
 
-    /// Names go before patterns, and longer patterns before shorter ones.
+    /// Exact names precede wildcards, and longer wildcards precede shorter ones.
     private static func rank(of server: NginxDirective) -> Int {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         if names.contains(where: { $0.hasPrefix("~") }) { return 2_000 }
@@ -125,7 +125,7 @@ extension NginxImport {
 
     // MARK: Clients
 
-    /// Reads which proxies are trusted to name the clients' addresses.
+    /// Imports the proxies that are trusted to supply the client IP.
     private func readClients(of listener: inout Site.Listener, in scope: NginxScope, isProxied: Bool) {
         let networks = scope.all("set_real_ip_from").map { directive in
             Setting.text(directive.argument == "unix:" ? "unix" : Network.written(directive.argument))
@@ -135,19 +135,19 @@ extension NginxImport {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
             if networks.isEmpty {
-                listener.comments.append("accept_proxy: name the addresses of the front, which nginx did not ask for.")
+                listener.comments.append("accept_proxy: list your downstream proxies here; nginx needed no such list.")
             }
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
             if field == "x-real-ip" { listener.settings["trusted_fields"] = "x-real-ip" }
             if !["x-real-ip", "x-forwarded-for"].contains(field), let header = scope.last("real_ip_header") {
-                let advice = "clients are known by X-Forwarded-For or X-Real-IP: have the front send one of them"
+                let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
                 listener.comments.append(remarks.add(.missing, header.text, at: header.place, advice))
             }
         }
     }
 
-    /// What a server asks of the certificates of clients.
+    /// A server's client certificate settings.
     private struct Verification {
         var directive: NginxDirective
         var ca: String
@@ -166,7 +166,7 @@ extension NginxImport {
         return Verification(directive: directive, ca: path(authority.argument), lists: lists, depth: depth)
     }
 
-    /// The servers of an address, where those that ask more of clients than the listener does refuse the others.
+    /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
     private func guarded(_ entries: [Entry], main: Int, _ scope: NginxScope) -> [Entry] {
         let all = entries.map { verification(of: $0, scope) }
         guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
@@ -174,7 +174,7 @@ extension NginxImport {
             guard let own else { return entry }
             var entry = entry
             if own.ca != first.ca || own.lists != first.lists || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
-                let advice = "a listener has one ca, crl and depth for clients: give this server an address of its own"
+                let advice = "a listener has one client CA, CRL and depth: give this server a separate address"
                 let comment = remarks.add(.refused, own.directive.text, at: own.directive.place, advice)
                 entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
             } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
@@ -222,6 +222,6 @@ extension NginxImport {
         }
     }
 
-    /// Paths of files are relative to the first file's folder.
+    /// Resolves a relative path against the first input file's directory.
     func path(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : folder + path }
 }

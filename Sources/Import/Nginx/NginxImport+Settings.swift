@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// Settings of routes for requests to backends.
+// Imports the settings of proxy routes.
 
 extension NginxImport {
-    /// The settings of a route to a backend.
+    /// The settings of a proxy route.
     ///
-    /// `pool`: The one that it leads to; nil for several.
+    /// `pool`: The target pool, or nil if there are several.
     func settings(in scope: NginxScope, target: NginxTarget, pool: String?) -> Settings {
         var settings = keys(of: .route, in: scope)
         site.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
@@ -26,7 +26,7 @@ extension NginxImport {
         return settings
     }
 
-    /// The keys that the table has for the directives in force.
+    /// The Apus settings to which the directive table maps the directives in effect.
     func keys(of owner: Rule.Owner, in scope: NginxScope, table: (String) -> Rule? = NginxTable.rule) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
@@ -38,7 +38,7 @@ extension NginxImport {
             }
             guard let value = conversion.value(last.arguments) else {
                 if last.argument != "0" {
-                    remarks.add(.missing, last.text, at: last.place, "its value has no counterpart")
+                    remarks.add(.missing, last.text, at: last.place, "unsupported value")
                 }
                 continue
             }
@@ -47,9 +47,11 @@ extension NginxImport {
         return settings
     }
 
-    // MARK: Retries and copies
+    // MARK: Retries and mirroring
 
-    /// When another backend is asked; `time`: how long one may take to begin its answer; nil where there is no other.
+    /// The retry policy.
+    ///
+    /// `time` is the response timeout, or nil if there is no other backend to try.
     private func retries(in scope: NginxScope, within time: Setting?) -> Setting? {
         let directive = scope.last("proxy_next_upstream") ?? scope.last("grpc_next_upstream")
         let reasons = directive?.arguments ?? ["error", "timeout"]
@@ -66,26 +68,26 @@ extension NginxImport {
                 remarks.add(.changed, limit.text, at: limit.place, Conversion.attemptAdvice)
             }
         }
-        // A backend that is late has failed, and nginx asks the next one.
+        // nginx treats a timeout as a failure and tries the next backend.
         if reasons.contains("timeout") { settings["per_try_timeout"] = time.flatMap(Self.justBefore) }
         if reasons.contains("non_idempotent") { settings["non_idempotent"] = "true" }
         return settings.isEmpty ? nil : .mapping(settings)
     }
 
-    /// A moment before a time: at the time itself the client is told that nobody has answered.
+    /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
     private static func justBefore(_ time: Setting) -> Setting? {
         guard let all = time.text.flatMap({ ForeignQuantity.duration($0, unit: 1) }) else { return nil }
         return ForeignQuantity.written(all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 
-    /// `mirror`: copies for the pool that its location leads to.
+    /// Translates `mirror`, using the pool that its location proxies to.
     private func mirror(in scope: NginxScope) -> Setting? {
         guard let mirror = scope.last("mirror"), mirror.argument != "off" else { return nil }
         let place = scope.levels.joined().last { $0.name == "location" && $0.arguments.last == mirror.argument }
         guard let pass = place?.block?.last(where: { $0.name == "proxy_pass" }),
             let target = NginxTarget(pass.argument, isCall: false), let pool = pool(for: target, in: scope)
         else {
-            remarks.add(.missing, mirror.text, at: mirror.place, "write mirror: {pool: NAME} for the route")
+            remarks.add(.missing, mirror.text, at: mirror.place, "set mirror: {pool: NAME} for the route")
             return nil
         }
         return ["pool": .text(pool)]
@@ -93,7 +95,7 @@ extension NginxImport {
 
     // MARK: Rates
 
-    /// The `rate_limit` that `limit_req` stands for; nil without one.
+    /// Translates `limit_req` into `rate_limit`, if present.
     func rateLimit(in scope: NginxScope) -> Setting? {
         let limits = scope.isOn("limit_req_dry_run") ? [] : scope.all("limit_req")
         guard let limit = limits.first else { return nil }
@@ -109,7 +111,7 @@ extension NginxImport {
         guard let definition = zones.last(where: { value("zone", of: $0)?.split(separator: ":").first == zone }),
             let rate = value("rate", of: definition), let requests = Int(rate.prefix(while: \.isNumber))
         else {
-            remarks.add(.missing, limit.text, at: limit.place, "its zone is not there; write a rate_limit")
+            remarks.add(.missing, limit.text, at: limit.place, "undefined zone; set rate_limit")
             return nil
         }
         var settings = Settings()
@@ -124,17 +126,19 @@ extension NginxImport {
         default:
             let key = NginxText(scope: scope).key(definition.argument)
             if key == nil {
-                remarks.add(.changed, definition.text, at: definition.place, "goes by the client's address instead")
+                remarks.add(.changed, definition.text, at: definition.place, "the client IP is used as the key instead")
             }
             settings["key"] = .text(key ?? "client_ip")
         }
         return .mapping(settings)
     }
 
-    /// Says what clients get beyond a limit where that differs: nginx answers 503 unless told.
+    /// Reports a rejection status other than 429.
+    ///
+    /// The default in nginx is 503.
     func tellStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
         let status = scope.last(name)?.argument ?? "503"
         guard status != "429" else { return }
-        remarks.add(.changed, limit.text, at: limit.place, "what exceeds the limit is answered 429, not \(status)")
+        remarks.add(.changed, limit.text, at: limit.place, "requests over the limit get 429, not \(status)")
     }
 }

@@ -14,7 +14,7 @@ extension NginxImport {
         }.filter { $0.argument != "off" }
         guard let log = logs.first else { return }
         for other in logs.dropFirst() where other.argument != log.argument {
-            remarks.add(.changed, other.text, at: other.place, "one log has the lines of all listeners")
+            remarks.add(.changed, other.text, at: other.place, "all listeners share one access log")
         }
         let name = log.argument.split(separator: "/").last.map(String.init) ?? "access.log"
         let isStandard = log.argument == "/dev/stdout"
@@ -49,7 +49,7 @@ extension NginxImport {
                 .missing,
                 "log_format \(name)",
                 at: format.place,
-                "write log.access.format; json has all there is"
+                "set log.access.format; json includes every field"
             )
             return "json"
         }

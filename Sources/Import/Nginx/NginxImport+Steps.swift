@@ -14,13 +14,13 @@ extension NginxImport {
         let comments = account(block)
         var steps = rewriting(block, in: &scope, location: nil)
         if !steps.isOver {
-            // Locations that serve nothing but error pages get no routes, unless clients may not ask for the page itself.
+            // Locations that only serve error pages get no route, unless they are internal.
             let pages = Set(scope.all("error_page").compactMap(\.arguments.last))
             let locations = NginxLocation.ordered(block).filter {
                 $0.kind != .exact || !pages.contains($0.text) || $0.isForwarded || $0.isInternal
             }
             steps.steps += slashes(locations, in: scope)
-            // A route for /path/ has /path too, which nginx leaves to the location of that name.
+            // A route for /path/ also matches /path, which nginx sends to the location /path.
             for location in locations where location.isPrefix {
                 guard locations.contains(where: { $0.isPrefix && $0.text == location.text + "/" }) else { continue }
                 let path = Expression.condition(.path, [.exact(location.text)])
@@ -63,9 +63,9 @@ extension NginxImport {
         return Self.commented(steps, comments)
     }
 
-    /// Steps for the path of a folder without the slash at its end, which a route for the folder has, too.
+    /// Steps for a directory path without its trailing slash, which an Apus prefix route also matches.
     ///
-    /// nginx leaves /path to another location where one is for /path/.
+    /// In nginx, the location /path/ does not match /path.
     private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [Step] {
         let path = Matcher.withoutFinalSlash(location.text)
         guard location.isPrefix, path != location.text, location.servesFiles, !location.isInternal,
@@ -80,7 +80,7 @@ extension NginxImport {
         return [.group(condition, steps(of: other, in: scope))]
     }
 
-    /// The step for requests for which there is nothing.
+    /// A step that responds with 404.
     func nothing(in scope: NginxScope) -> Step {
         var route = WrittenRoute.status(404)
         route.settings = responseHeaders(in: scope, status: 404)
@@ -88,10 +88,10 @@ extension NginxImport {
         return .route(.constant(true), route)
     }
 
-    /// nginx leads from /path to /path/ where a location for the latter leads to a backend.
+    /// Redirects /path to /path/ if that location proxies, as nginx does.
     private func slashes(_ locations: [NginxLocation], in scope: NginxScope) -> [Step] {
         let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.text))
-        // The redirect has the fields of the location that it leads to.
+        // The redirect gets the response headers of the target location.
         var groups: [(fields: Settings, paths: [String])] = []
         for location in locations where location.isPrefix && location.isForwarded {
             let path = String(location.text.dropLast())
@@ -127,7 +127,7 @@ extension NginxImport {
 
     // MARK: Rewriting
 
-    /// The steps of `return`, `rewrite`, `set` and `if`, which come before all others; and whether no request gets past them.
+    /// The steps for `return`, `rewrite`, `set` and `if`, which run first, and whether they handle every request.
     func rewriting(
         _ block: [NginxDirective],
         in scope: inout NginxScope,
@@ -154,7 +154,7 @@ extension NginxImport {
         return (steps, false)
     }
 
-    /// The answer of a `return`.
+    /// The route for a `return` directive.
     private func answer(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?) -> WrittenRoute {
         var words = directive.arguments
         let status = words.first.flatMap(Int.init)
@@ -167,7 +167,7 @@ extension NginxImport {
         case 444:
             route = .status(
                 403,
-                comments: [remarks.add(.changed, directive.text, at: directive.place, "clients get an answer")]
+                comments: [remarks.add(.changed, directive.text, at: directive.place, "clients get a 403 response")]
             )
         case let status:
             route = .status(max(status, 200))
@@ -182,7 +182,7 @@ extension NginxImport {
             }
         }
         guard var route else {
-            let advice = "its variables have no counterpart"
+            let advice = "unsupported variable"
             return .unserved(remarks.add(.unserved, directive.text, at: directive.place, advice))
         }
         route.settings = responseHeaders(in: scope, status: status ?? 302)
@@ -190,7 +190,7 @@ extension NginxImport {
         if route.refuses, route.target["respond.body"] == nil {
             route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
         }
-        // An answer has one type.
+        // A response has only one Content-Type.
         for name in route.settings["response_headers.add"]?.settings.entries.map(\.key) ?? []
         where name.lowercased() == "content-type" {
             route.settings[["response_headers", "add", name]] = nil

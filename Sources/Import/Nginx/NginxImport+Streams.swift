@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-// The `stream` block: connections and datagrams that are passed on as they are.
+// Imports the `stream` block (TCP and UDP proxying).
 
 extension NginxImport {
     /// Reads a `stream`.
@@ -52,11 +52,11 @@ extension NginxImport {
                         .missing,
                         directive.text,
                         at: directive.place,
-                        "name the backends in a pool, and a route for each pool"
+                        "list the backends in pools and add a route for each pool"
                     )
                     return .route(.constant(false), .status(403))
                 }
-                // What is for requests alone.
+                // These settings apply only to HTTP.
                 for key in ["request_buffering", "abort_on_close"] {
                     site.pools[site.pool(named: pool)].settings[key] = nil
                 }

@@ -3,7 +3,7 @@ import ApusConfiguration
 // Media types of files.
 
 extension NginxImport {
-    /// The types that `types` and `default_type` give to files: those of extensions, and rules for all others.
+    /// Translates `types` and `default_type` into types by extension, plus response rules for other files.
     func mediaTypes(in scope: NginxScope) -> (byEnding: Settings, rules: [Setting]) {
         var byEnding = Settings()
         let tables = scope.all("types")
@@ -12,7 +12,7 @@ extension NginxImport {
         }
         let standard = "application/octet-stream"
         let otherwise = scope.last("default_type")?.argument
-        // A table of its own takes the place of the usual types, which stay where it stands beside nginx's file of them.
+        // A `types` block replaces the standard types, unless mime.types is also included.
         guard !tables.isEmpty, tables.allSatisfy({ $0.block != nil }) else {
             guard let otherwise, otherwise != standard else { return (byEnding, []) }
             return (byEnding, [["replace": ["content-type": ["regex": .text(standard), "with": .text(otherwise)]]]])
@@ -30,13 +30,13 @@ extension NginxImport {
         return (byEnding, [.mapping(rule)])
     }
 
-    /// Types of texts in the file of types that comes with nginx.
+    /// The text types in nginx's mime.types.
     private static let textTypes = [
         "html": "text/html", "htm": "text/html", "txt": "text/plain", "css": "text/css", "xml": "text/xml",
         "json": "application/json", "js": "application/javascript", "svg": "image/svg+xml",
     ]
 
-    /// The type that answers have by the one path that a location is for; nil where that says nothing.
+    /// The content type implied by the extension of an exact location's path, if any.
     func mediaType(of location: NginxLocation, in scope: NginxScope) -> String? {
         guard location.kind == .exact, let dot = location.text.lastIndex(of: "."), !location.text[dot...].contains("/")
         else { return nil }
@@ -46,7 +46,9 @@ extension NginxImport {
         return hasUsual || ending == "html" ? Self.textTypes[ending] : nil
     }
 
-    /// `expires` with a variable that goes by the answer's type: a rule for each type; nil for any other variable.
+    /// Translates `expires` with a content type map into one rule per type.
+    ///
+    /// Returns nil for other variables.
     func expiryByType(_ expires: NginxDirective, in scope: NginxScope) -> [Setting]? {
         let map = scope.levels.joined().last { $0.name == "map" && $0.arguments.last == expires.argument }
         guard let map, map.argument == "$sent_http_content_type" else { return nil }
@@ -71,7 +73,7 @@ extension NginxImport {
             rules.append(["match": ["headers": ["content-type": ["regex": .text(expression)]]], "expires": value])
             return true
         }
-        // The last rule that matches counts, and of the map the first entry; what is there by its whole name goes first.
+        // In Apus the last matching rule wins. In a map the first match wins, with exact keys first.
         if let otherwise = entries.last(where: { $0.name == "default" }) {
             let others = Pattern.expression(of: patterns.map(\.pattern))
             guard add(patterns.isEmpty ? ".*" : Pattern.opposite(of: others), otherwise) else { return nil }

@@ -1,26 +1,28 @@
 import ApusConfiguration
 
-/// Reads the files of nginx.
+/// Imports nginx configuration files.
 final class NginxImport {
     let surroundings: any Surroundings
     let remarks: Remarks
-    /// What has been read so far.
+    /// The configuration imported so far.
     var site = Site()
-    /// The pools of upstreams, by the upstreams' names.
+    /// Pool names by upstream name.
     var upstreams: [String: String] = [:]
-    /// Maps that texts and conditions need beside those of the files.
+    /// Maps generated for templates and conditions.
     let made = MadeMaps()
     /// Pools by the host and the protocol that a `proxy_pass` or the like names.
     var targets: [String: String] = [:]
     /// The identities of files that the user named; an `include` of these is skipped.
     private var named: Set<String> = []
-    /// How many locations have led the requests that are looked at to the next one.
+    /// The depth of the internal redirects that are being followed.
     var turns = 0
-    /// More of them are taken for a circle, which nginx leaves after ten.
+    /// Deeper chains are treated as a loop.
+    ///
+    /// The limit in nginx is ten.
     static let turnMax = 4
-    /// Files that were included.
+    /// The number of files included so far.
     private var includedCount = 0
-    /// The folder that relative paths begin in.
+    /// The base directory for relative paths.
     var folder = ""
 
     init(surroundings: any Surroundings, remarks: Remarks) {
@@ -51,7 +53,7 @@ final class NginxImport {
         tellDifferences(http)
         for mail in main where mail.name == "mail" {
             site.comments.append(
-                remarks.add(.missing, "mail", at: mail.place, "write a listener with protocol: tcp for each port")
+                remarks.add(.missing, "mail", at: mail.place, "add a listener with protocol: tcp for each port")
             )
         }
         return site
@@ -73,7 +75,7 @@ final class NginxImport {
 
     // MARK: Included files
 
-    /// The directives, where each `include` is replaced by what is in its files.
+    /// Replaces each `include` with the contents of its files.
     private func expanded(_ directives: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
         var expanded: [NginxDirective] = []
         for var directive in directives {
@@ -87,7 +89,7 @@ final class NginxImport {
         return expanded
     }
 
-    /// Files that say nothing of balancing.
+    /// Standard includes that do not affect proxying.
     private static let plainFiles: Set = [
         "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
     ]
@@ -95,8 +97,8 @@ final class NginxImport {
     private func included(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
         let name = include.argument.split(separator: "/").last.map(String.init) ?? ""
         if Self.plainFiles.contains(name) {
-            remarks.add(.unneeded, include.text, at: include.place, "backends know the types of their files")
-            // It stays as a directive without a block: tables of types beside it are further ones.
+            remarks.add(.unneeded, include.text, at: include.place, "backends set their own content types")
+            // Keep a `types` marker without a block, so that adjacent `types` blocks extend the standard types.
             return name == "mime.types" ? [NginxDirective(name: "types", place: include.place)] : []
         }
         var directives: [NginxDirective] = []
@@ -105,7 +107,7 @@ final class NginxImport {
             guard let bytes = try? surroundings.bytes(of: path) else { continue }
             isFound = true
             let identity = surroundings.identity(of: path)
-            // A snippet may be included many times; what is skipped are files that were named themselves.
+            // A snippet may be included many times. Skip only files given on the command line.
             guard !named.contains(identity) else { continue }
             guard includedCount < 10_000, !open.contains(identity) else {
                 remarks.add(
@@ -126,7 +128,7 @@ final class NginxImport {
                 .missing,
                 include.text,
                 at: include.place,
-                "the file is not there; name it behind the first one"
+                "file not found; pass it as an additional argument"
             )
         }
         return directives
@@ -135,7 +137,7 @@ final class NginxImport {
     /// Files that are being read, the outermost first.
     private var open: [String] = []
 
-    /// The paths at which an included file may be: the written one, and one beside the first file, which may be a copy.
+    /// Resolves an include at its written path, or next to the first input file, which may be a copy.
     private func places(of path: String) -> [String] {
         let isRelative = !path.hasPrefix("/")
         let wanted = isRelative ? folder + path : path
@@ -148,15 +150,15 @@ final class NginxImport {
         return []
     }
 
-    // MARK: What is not carried over
+    // MARK: Unsupported directives
 
-    /// Says at the top what is different for all requests.
+    /// Adds a comment that lists the general differences from nginx.
     private func tellDifferences(_ http: [NginxDirective]) {
         let routes = site.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
-        if routes.contains(where: \.isForwarded) { all.append("fields with underscores go on") }
+        if routes.contains(where: \.isForwarded) { all.append("headers with underscores are forwarded") }
         if routes.contains(where: { $0.target["respond.headers.content-type"] != nil }) {
-            all.append("the answer of a return has one Content-Type, whatever the path ends with")
+            all.append("return sends the same Content-Type regardless of the path's extension")
         }
         if http.flatMap({ [$0] + $0.flat }).contains(where: { $0.name == "expires" && $0.argument.hasPrefix("-") }) {
             all.append("a negative expires gives a date in 1970")
@@ -164,23 +166,23 @@ final class NginxImport {
         if http.flatMap({ [$0] + $0.flat }).contains(where: { $0.name == "expires" }),
             routes.contains(where: { !$0.isForwarded && $0.target["files"] == nil && !$0.refuses })
         {
-            all.append("expires gives redirects and texts Cache-Control, and no Expires")
+            all.append("on redirects and fixed responses, expires sets Cache-Control but not Expires")
         }
         if routes.contains(where: { $0.target["files"] != nil }) {
             all += [
-                "folders without an index page count as missing files, and get no 403",
+                "directories without an index page are treated as not found instead of 403",
                 "a path that ends in / gets its index page also where try_files has no $uri/",
-                "the redirect to a folder names no host",
-                "files have today's types, such as text/javascript",
-                "parts of files have Accept-Ranges", "a 412 has Last-Modified",
+                "directory redirects are relative",
+                "files use current media types, such as text/javascript",
+                "range responses have Accept-Ranges", "a 412 has Last-Modified",
                 "other methods than GET and HEAD get 405 for missing files, too",
             ]
             if !http.flatMap(\.flat).contains(where: { $0.name == "if_modified_since" }) {
-                all.append("copies of files that claim a later time than the file are current")
+                all.append("an If-Modified-Since later than the file's date gets 304")
             }
         }
         if routes.contains(where: { $0.target["files"] != nil && $0.target.entries.count > 1 }) {
-            all.append("a POST to the path of a file goes where requests without a file go, and gets no 405")
+            all.append("a POST to an existing file goes to the fallback instead of getting 405")
         }
         let locations = http.flatMap(\.flat).filter { $0.name == "location" }.map { NginxLocation($0) }
         if let prefix = locations.first(where: { $0.isPrefix && !$0.text.hasSuffix("/") })?.text {
@@ -188,10 +190,10 @@ final class NginxImport {
         }
         let folders = locations.filter { $0.isPrefix && $0.text.count > 1 && $0.text.hasSuffix("/") }
         if let prefix = folders.first(where: { !$0.isForwarded && !$0.servesFiles })?.text {
-            all.append("a route for \(prefix) may take \(prefix.dropLast()), too")
+            all.append("a route for \(prefix) may also match \(prefix.dropLast())")
         }
         if routes.contains(where: { $0.target["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
-            all.append("a redirect to a path with a query names no host")
+            all.append("a redirect to a path with a query is relative")
         }
         let pages = http.flatMap { [$0] + $0.flat }.filter { $0.name == "error_page" }.compactMap(\.arguments.last)
         if let page = locations.first(where: {
@@ -199,11 +201,12 @@ final class NginxImport {
         }) {
             all.append("the error page \(page.text) has no route of its own")
         }
-        if !all.isEmpty { site.comments.append("Other than with nginx: \(all.joined(separator: "; ")).") }
+        if !all.isEmpty { site.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
     }
 
-    /// Reports the directives of a block, but not of its inner blocks, that are not simply carried over; returns the comments to
-    /// write in their place.
+    /// Reports the block's directives that are not imported exactly, ignoring nested blocks.
+    ///
+    /// Returns comments for the output.
     func account(_ block: [NginxDirective], in table: (String) -> Rule? = NginxTable.rule) -> [String] {
         remarks.add(
             block.compactMap { directive in
@@ -213,7 +216,7 @@ final class NginxImport {
                     directive.arguments,
                     at: directive.place
                 )
-                // A feature that is switched off needs no remark, since it is off here, too, unless its rule has one for that.
+                // A disabled feature is also off in Apus, so it needs no remark unless its rule defines one.
                 if case .by? = table(directive.name) { return remark }
                 return directive.arguments == ["off"] && remark?.kind != .unneeded ? nil : remark
             }

@@ -1,16 +1,15 @@
-/// An address of a server.
+/// A parsed `listen` directive.
 struct NginxListen {
-    /// The address as Apus writes it.
+    /// The address in Apus syntax.
     var address: String
-    /// Its port; nil for a Unix socket.
+    /// The port, or nil for a Unix socket.
     var port: Int?
     var isSecure = false
     var isDefault = false
     /// Whether connections begin with a PROXY header.
     var isProxied = false
-    /// Whether it is for datagrams.
     var isDatagram = false
-    /// Whether clients of IPv4 are among those who may come.
+    /// Whether IPv4 clients can connect.
     var takesIPv4 = true
 
     /// Reads a `listen`.
@@ -38,7 +37,7 @@ struct NginxListen {
             (host, number) = (text, "80")
         }
         let names = ["": "0.0.0.0", "*": "0.0.0.0", "localhost": "127.0.0.1", "[::0]": "[::]"]
-        // Templates of container images have variables of the environment.
+        // Container image templates use environment variables.
         let written = number.hasPrefix("$") ? "${env:\(number.filter { !"${}".contains($0) })|8080}" : number
         return ("\(names[host] ?? host):\(written)", Int(number) ?? 8080)
     }

@@ -1,15 +1,15 @@
 import ApusConfiguration
 
-/// The paths that a `location` is for.
+/// A parsed `location` directive.
 struct NginxLocation {
-    /// How its path is compared, in the order of precedence.
+    /// The match type, in order of precedence.
     enum Kind: Int {
         case exact, first, expression, prefix, named
     }
 
     var directive: NginxDirective
     var kind: Kind
-    /// The path, the beginning or the expression.
+    /// The exact path, prefix or regex.
     var text: String
     var ignoresCase = false
 
@@ -33,27 +33,28 @@ struct NginxLocation {
         }
     }
 
-    /// Whether it matches the beginnings of paths.
     var isPrefix: Bool { kind == .first || kind == .prefix }
 
-    /// What all its paths begin with, without a final slash; empty where they have nothing in common.
+    /// The common prefix of all matching paths, without a trailing slash.
+    ///
+    /// May be empty.
     var beginning: String {
         let start = isPrefix ? Matcher.withoutFinalSlash(text) : ""
         return start == "/" ? "" : start
     }
 
-    /// Whether it leads to a backend.
+    /// Whether the location proxies to a backend.
     var isForwarded: Bool { (directive.block ?? []).contains { ["proxy_pass", "grpc_pass"].contains($0.name) } }
 
-    /// Whether it is for requests that nginx itself leads there.
+    /// Whether the location is marked `internal`.
     var isInternal: Bool { (directive.block ?? []).contains { $0.name == "internal" } }
 
-    /// Whether it only sends files.
+    /// Whether the location only serves static files.
     var servesFiles: Bool {
         showsFiles && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
     }
 
-    /// Whether clients get its files, if by another path: it neither runs nor refuses them.
+    /// Whether clients can obtain the location's files, possibly by another path: they are not executed or denied.
     var showsFiles: Bool {
         !(directive.block ?? []).contains { directive in
             NginxImport.handlers.contains(directive.name)
@@ -62,7 +63,7 @@ struct NginxLocation {
         }
     }
 
-    /// Whether paths that end in a slash may belong to it.
+    /// Whether the location can match a path with a trailing slash.
     var mayEndInSlash: Bool {
         switch kind {
         case .exact: text.hasSuffix("/")
@@ -71,7 +72,7 @@ struct NginxLocation {
         }
     }
 
-    /// Whether a path belongs to it, where no other location goes before it.
+    /// Whether the location matches a path, ignoring precedence.
     func takes(_ path: String) -> Bool {
         switch kind {
         case .exact: path == text
@@ -81,7 +82,7 @@ struct NginxLocation {
         }
     }
 
-    /// Whether its expression matches a path.
+    /// Whether the location's regex matches a path.
     func matches(_ path: String) -> Bool {
         Pattern(kind: .expression, text: text, ignoresCase: ignoresCase).matches(path) == true
     }
@@ -95,11 +96,11 @@ struct NginxLocation {
         }
     }
 
-    /// Locations in the order in which the first that matches serves.
+    /// The locations sorted so that the first match wins.
     static func ordered(_ directives: [NginxDirective]) -> [Self] {
         var locations = directives.filter { $0.name == "location" }.map(Self.init).filter { $0.kind != .named }
         let first = locations.filter { $0.kind == .first }.map(\.text)
-        // Within a `^~` prefix, which goes before expressions, longer prefixes do so too.
+        // A `^~` prefix precedes regexes, and so do longer prefixes under it.
         for index in locations.indices where locations[index].kind == .prefix {
             let text = locations[index].text
             if first.contains(where: { text.hasPrefix($0) }) { locations[index].kind = .first }

@@ -1,13 +1,13 @@
 import ApusConfiguration
 
-/// The maps of Apus that do what `map` and `geo` say.
+/// Translates `map` and `geo` blocks into Apus maps.
 enum NginxMaps {
-    /// Flags of a `map` or a `geo` that need no counterpart.
+    /// Parameters of `map` and `geo` that need no translation.
     private static let flags: Set = ["hostnames", "volatile", "proxy", "proxy_recursive", "delete"]
 
-    /// All that have a counterpart, by their variables.
+    /// All translatable maps, by variable name.
     ///
-    /// Those that need others come after these, so that none is in a circle.
+    /// A map is translated after its dependencies, which excludes cycles.
     static func all(in block: [NginxDirective], _ scope: NginxScope) -> [String: Settings] {
         var scope = scope
         var open = block.filter { ["map", "geo"].contains($0.name) && $0.block != nil && !$0.arguments.isEmpty }
@@ -48,26 +48,26 @@ enum NginxMaps {
                 for key in keys { settings[[hasHosts ? "hosts" : "exact", key]] = .text(value) }
             }
         }
-        // nginx takes no notice of capitals, but in expressions.
+        // nginx matches map keys case-insensitively, except for regexes.
         let keys = settings["exact"]?.settings.entries.map(\.key) ?? []
         if keys.contains(where: { $0.contains(where: \.isLetter) }) { settings["ignore_case"] = "true" }
         return settings.entries.count > 1 ? withTable(settings) : nil
     }
 
-    /// What a `map` looks at; nil where Apus has no text for it.
+    /// The map's source as an Apus template, or nil if it is unsupported.
     private static func key(_ map: NginxDirective, _ scope: NginxScope) -> String? {
         guard map.argument == "$request_uri" else {
             let key = NginxText(scope: scope).template(map.argument)
             return key.flatMap { $0.contains("${") ? $0 : nil }
         }
-        // A path is as good where no key asks for a query.
+        // The path is sufficient if no key includes a query.
         let hasQuery = (map.block ?? []).contains { entry in
             entry.name.hasPrefix("~") ? entry.name.contains("\\?") : entry.name.contains("?")
         }
         return hasQuery ? nil : "${path}"
     }
 
-    /// Hosts as Apus has them; nil for those that end with a `*`.
+    /// Hostnames in Apus syntax, or nil for a trailing wildcard.
     private static func hosts(_ name: String) -> [String]? {
         if name.hasSuffix("*") { return nil }
         return name.hasPrefix(".") ? [String(name.dropFirst()), "*" + name] : [name]
@@ -88,7 +88,7 @@ enum NginxMaps {
         return withTable(settings)
     }
 
-    /// A map that has nothing but a default needs a table all the same.
+    /// Adds a catch-all entry to a map that has only a default, because Apus requires a table.
     private static func withTable(_ settings: Settings) -> Settings {
         var settings = settings
         if ["exact", "hosts", "networks", "regex"].allSatisfy({ settings[$0] == nil }) {

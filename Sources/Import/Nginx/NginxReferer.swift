@@ -1,8 +1,8 @@
 import ApusConfiguration
 
-/// `valid_referers`: the pages from which requests may come.
+/// Translates `valid_referers`.
 enum NginxReferer {
-    /// The expression for requests that come from one of them.
+    /// The condition that the Referer header is valid.
     static func isValid(in scope: NginxScope) -> Expression {
         let header = Condition.Subject.header("referer")
         let words = scope.all("valid_referers").flatMap(\.arguments)
@@ -11,7 +11,7 @@ enum NginxReferer {
             words.flatMap { word -> [Expression] in
                 switch word {
                 case "none": [.not(.condition(header, [.anything]))]
-                // Something on the way has put another text in the place of the page.
+                // A proxy or firewall has replaced the URL with other text.
                 case "blocked": [.condition(header, [Pattern(kind: .whole, text: "(?!(?i)https?://).*")])]
                 case "server_names": servers.map { .condition(header, [page(on: $0)]) }
                 default: [.condition(header, [page(on: word)])]
@@ -20,7 +20,7 @@ enum NginxReferer {
         )
     }
 
-    /// The addresses of pages on a server, whose name may begin or end with a `*`, be an expression or have a path.
+    /// The URL pattern for a server name, which may have a wildcard or a path, or be a regex.
     private static func page(on name: String) -> Pattern {
         let start = "(?i)https?://"
         if name.hasPrefix("~") {

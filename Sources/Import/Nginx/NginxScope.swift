@@ -1,34 +1,36 @@
 import ApusConfiguration
 
-/// All that applies in a block of nginx: its own directives, those of the blocks around it, and variables.
+/// The context of an nginx block: its directives, those of enclosing blocks, and variables.
 struct NginxScope {
-    /// The blocks from the outermost on.
+    /// The enclosing blocks, outermost first.
     private(set) var levels: [[NginxDirective]]
-    /// What variables that the files define may stand for.
+    /// The possible values of user-defined variables.
     private(set) var variables: [String: [Possible]] = [:]
-    /// What `map` and `geo` define, as maps of Apus, by their variables.
+    /// The Apus maps for `map` and `geo` blocks, by variable name.
     private(set) var tables: [String: Settings] = [:]
-    /// What `$1` and so on stand for; nil where they have no meaning.
+    /// The source of `$1` and so on, or nil if there are no captures.
     var groups: Groups?
-    /// Maps that texts need beside those of the files.
+    /// Maps generated for templates.
     let made: MadeMaps
-    /// The names of such maps that have the values of variables.
+    /// The names of generated maps, by the variable that they compute.
     private var aliases: [String: String] = [:]
 
-    /// A text that a variable may stand for: the first one whose condition holds.
+    /// A possible value of a variable.
+    ///
+    /// The first whose condition is true applies.
     struct Possible: Hashable {
         var text: String
         var when: Expression
     }
 
-    /// The groups of the last expression that had to match.
+    /// The capture groups of the most recent regex match.
     enum Groups {
-        /// One for the path.
+        /// A regex on the path.
         case path(String)
-        /// One for another text, which is written as in Apus.
+        /// An Apus template and the regex that it is matched against.
         case text(String, String)
 
-        /// The name of a map that has what a group matched.
+        /// The name of a generated map that yields a capture group.
         func map(of number: String, in made: MadeMaps) -> String {
             let (key, expression) =
                 switch self {
@@ -39,7 +41,7 @@ struct NginxScope {
         }
     }
 
-    /// When there are more possible texts than this, a variable is not followed.
+    /// Variables with more possible values than this are not expanded.
     private static let limit = 64
 
     init(levels: [[NginxDirective]], made: MadeMaps = MadeMaps()) {
@@ -61,7 +63,7 @@ struct NginxScope {
         return outer
     }
 
-    /// The location that gets a path to which nginx leads a request by itself, such as that of an index page.
+    /// The location that handles an internal redirect to a path, such as an index page.
     func location(for path: String) -> NginxLocation? {
         var found: NginxLocation?
         var block = levels.count > 1 ? levels[1] : []
@@ -72,7 +74,9 @@ struct NginxScope {
         return found
     }
 
-    /// The page to which a location with a name leads, if that is all that the location does; else the text as it is.
+    /// Resolves a named location that only rewrites to a fixed page.
+    ///
+    /// Other input is returned unchanged.
     func page(named text: String) -> String {
         guard text.hasPrefix("@") else { return text }
         let block = levels.joined().last { $0.name == "location" && $0.argument == text }?.block ?? []
@@ -81,7 +85,7 @@ struct NginxScope {
         return target.hasPrefix("/") && !target.contains("$") ? target : text
     }
 
-    /// The directives of a name: those of the innermost block that has any.
+    /// All directives with this name in the innermost block that has any.
     func all(_ name: String) -> [NginxDirective] {
         for level in levels.reversed() {
             let found = level.filter { $0.name == name }
@@ -99,12 +103,14 @@ struct NginxScope {
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
     var limit: NginxDirective? { levels.last?.last { $0.name == "limit_except" } }
 
-    /// Whether a switch is on.
+    /// Whether an on/off directive is on.
     func isOn(_ name: String, otherwise: Bool = false) -> Bool { last(name).map { $0.argument != "off" } ?? otherwise }
 
     // MARK: Variables
 
-    /// Takes a `set` into account; `condition`: that of the `if` around it.
+    /// Records a `set` directive.
+    ///
+    /// `condition` is that of the enclosing `if`.
     mutating func set(_ directive: NginxDirective, when condition: Expression = .constant(true)) {
         guard directive.arguments.count == 2 else { return }
         let name = String(directive.argument.drop { $0 == "$" })
@@ -116,7 +122,7 @@ struct NginxScope {
         variables[name] = all.count > Self.limit ? nil : all
     }
 
-    /// The text with variables of their own in the place of groups, which mean something else further on.
+    /// Replaces capture references with generated variables, because later matches overwrite the captures.
     private mutating func keepingGroups(_ text: String) -> String {
         guard let groups else { return text }
         let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
@@ -130,7 +136,7 @@ struct NginxScope {
         }
     }
 
-    /// Defines the variables that an expression's groups name; `key`: the text that it is for, as in Apus.
+    /// Defines a variable for each named group of a regex that is matched against the template `key`.
     mutating func define(groupsOf expression: String, in key: String) {
         for group in ExpressionGroups.names(in: expression) {
             variables[group.name] = nil
@@ -138,26 +144,26 @@ struct NginxScope {
         }
     }
 
-    /// The name of the map of Apus's that has a variable's value; nil for none.
+    /// The name of the Apus map that computes a variable, if any.
     func map(of variable: String) -> String? {
         aliases[variable] ?? (tables[variable] == nil ? nil : NginxMaps.name(of: variable))
     }
 
-    /// Adds a map of Apus's for a variable.
+    /// Registers the Apus map for a variable.
     mutating func add(table: Settings, for variable: String) { tables[variable] = table }
 
     /// Adds the variables that a block defines by `map` and `geo`.
     mutating func define(_ block: [NginxDirective]) {
         defer {
             tables = NginxMaps.all(in: block, self)
-            // What an expression's groups match is not known in conditions: such a map decides by itself.
+            // Captures are unknown at import time, so such a map is evaluated at run time.
             for name in tables.keys where variables[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
                 variables[name] = nil
             }
         }
         for geo in block where geo.name == "geo" && geo.arguments.count == 1 {
             let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
-            // The narrowest network counts.
+            // The longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
                 let (left, right) = (Network.length(one.element.name), Network.length(other.element.name))
                 return left != right ? left > right : one.offset < other.offset
@@ -191,11 +197,13 @@ struct NginxScope {
         }
     }
 
-    /// The texts that result from replacing the files' variables by their possible values; nginx's own variables stay.
+    /// Expands user-defined variables to all their possible values.
     ///
-    /// `keepsTables`: Whether variables stay too that a map of Apus's has.
+    /// Built-in variables are kept.
     ///
-    /// `depth`: How many variables of the files have led here; they may refer to one another in a loop.
+    /// `keepsTables`: Also keeps variables that an Apus map computes.
+    ///
+    /// `depth`: The recursion depth; variables may be cyclic.
     func possible(_ text: String, keepsTables: Bool = false, depth: Int = 0) -> [Possible] {
         func isFollowed(_ name: String) -> Bool {
             guard let values = variables[name] else { return false }
@@ -225,7 +233,7 @@ struct NginxScope {
         }
     }
 
-    /// The same when there is only one such text; else nil.
+    /// The expanded string if it has exactly one possible value; otherwise nil.
     func certain(_ text: String, keepsTables: Bool = false) -> String? {
         let all = possible(text, keepsTables: keepsTables)
         return all.count == 1 ? all[0].text : nil

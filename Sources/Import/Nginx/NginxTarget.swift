@@ -1,15 +1,17 @@
 /// The target of a `proxy_pass`.
 struct NginxTarget {
-    /// Whether the backend speaks TLS.
+    /// Whether the backend uses TLS.
     var isSecure: Bool
-    /// Whether it gets calls of gRPC.
+    /// Whether the target comes from `grpc_pass`.
     var isCall: Bool
-    /// A name of an upstream, or a host with a port if it is written; a socket's path behind `unix:`.
+    /// An upstream name, a host with an optional port, or `unix:` and a socket path.
     var authority: String
-    /// The path after that; nil for none.
+    /// The URI after the authority, if any.
     var path: String?
 
-    /// Reads a URL; nil for one whose host is known with the request only.
+    /// Parses a URL.
+    ///
+    /// Returns nil if the host depends on the request.
     init?(_ text: String, isCall: Bool) {
         self.isCall = isCall
         let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
@@ -27,22 +29,22 @@ struct NginxTarget {
         }
         authority = String(rest[..<end])
         path = end == rest.endIndex ? nil : String(rest[end...])
-        // Variables in capitals are those of the environment, which templates of images have.
+        // Uppercase variables are environment variables in container image templates.
         authority = authority.replacing(#/\$\{?([A-Z][A-Z0-9_]*)\}?/#) { "${env:\($0.output.1)|backend}" }
         guard !authority.isEmpty, !authority.replacing("${env:", with: "").contains("$") else { return nil }
     }
 
-    /// The Host field that nginx sends by default, without the default port of the scheme.
+    /// The Host header that nginx sends by default, without the default port of the scheme.
     var host: String {
         if authority.hasPrefix("unix:") { return "localhost" }
         let port = isSecure ? ":443" : ":80"
         return authority.hasSuffix(port) ? String(authority.dropLast(port.count)) : authority
     }
 
-    /// The address of a host, with the port that the scheme stands for if none is written.
+    /// The host and port, defaulting to the scheme's port.
     var address: String { Self.address(authority, port: isSecure ? 443 : 80) }
 
-    /// A host with a port.
+    /// Appends the default port if the authority has none.
     static func address(_ authority: String, port: Int) -> String {
         if authority.hasPrefix("unix:") { return authority }
         // The variable may contain the port, too.

@@ -1,14 +1,14 @@
 import ApusConfiguration
 
-/// Translates texts with nginx's variables.
+/// Translates strings with nginx variables into Apus templates.
 struct NginxText {
     let scope: NginxScope
-    /// Whether `$1` has a meaning where the text stands, though not around it.
+    /// Whether `$1` is defined for this string, regardless of the scope.
     var hasOwnGroups = false
 
     init(scope: NginxScope) { self.scope = scope }
 
-    /// Variables for which Apus has one in routes.
+    /// The nginx variables that have an equivalent in route templates.
     private static let names = [
         "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",
         "proxy_add_x_forwarded_for": "client_ip", "remote_port": "client_port", "scheme": "scheme", "host": "host",
@@ -29,7 +29,9 @@ struct NginxText {
     /// Variables that are always empty or unknown in Apus.
     private static let empty: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
 
-    /// The text with Apus's variables in place of nginx's; nil when there is none for a variable.
+    /// Converts nginx variables to Apus variables.
+    ///
+    /// Returns nil if one is unsupported.
     func template(_ text: String, isForLog: Bool = false) -> String? {
         guard let text = scope.certain(text, keepsTables: true) else { return nil }
         var written = ""
@@ -44,9 +46,9 @@ struct NginxText {
         return written + rest
     }
 
-    /// The text as a key of hashes or limits; nil where it has no value that such a key can have.
+    /// The string as a hash or rate limit key, or nil if it is not usable as one.
     func key(_ text: String) -> String? {
-        // A key goes by the path where nginx goes by what was asked.
+        // Approximate the raw request URI with the path and query.
         let text = text.replacing(#/\$\{?request_uri\}?/#) { _ in "$uri?$args" }
         return template(text).flatMap { $0.contains("${") && !$0.contains("${request_id}") ? $0 : nil }
     }
@@ -60,7 +62,7 @@ struct NginxText {
         if variable.count == 1, variable.first?.isNumber ?? false { return group(variable) }
         if variable == "request_uri" { return "${path}\(made("is_args") ?? "")${query}" }
         if let made = made(variable) { return made }
-        // What a service that knows the client has said goes to the backend by the same name.
+        // A header from the auth response is copied to the request under the same name.
         if let set = scope.all("auth_request_set").last(where: { $0.argument == "$\(variable)" }),
             let field = Self.answered(set)
         {
@@ -74,7 +76,7 @@ struct NginxText {
         }
     }
 
-    /// What a group of an expression matched; nil where none had to match.
+    /// A template for a capture group, or nil if there is no regex match in scope.
     private func group(_ number: String) -> String? {
         if hasOwnGroups { return "${\(number)}" }
         guard let groups = scope.groups else { return nil }
@@ -82,7 +84,7 @@ struct NginxText {
         return "${map:\(groups.map(of: number, in: scope.made))}"
     }
 
-    /// A variable whose value follows from another by a map.
+    /// Generates a map that derives the variable from another one.
     private func made(_ variable: String) -> String? {
         let made = scope.made
         let name: String? =
@@ -95,7 +97,7 @@ struct NginxText {
         return name.map { "${map:\($0)}" }
     }
 
-    /// The field of a service's answer whose value an `auth_request_set` takes; nil for anything else.
+    /// The auth response header that an `auth_request_set` reads, if any.
     static func answered(_ set: NginxDirective) -> String? {
         let name = set.arguments.last?.wholeMatch(of: #/\$\{?upstream_http_(\w+)\}?/#)?.output.1
         return name.flatMap { $0 == "set_cookie" ? nil : String($0).replacing("_", with: "-") }
@@ -103,7 +105,9 @@ struct NginxText {
 
     // MARK: Redirects
 
-    /// A redirect to where a `return` or a `rewrite` leads; `keepsQuery`: whether the query stays though nothing says so.
+    /// The redirect for a `return` or `rewrite` target.
+    ///
+    /// With `keepsQuery`, the query is kept by default.
     func redirect(to target: String, status: Int, keepsQuery: Bool) -> WrittenRoute? {
         guard let target = scope.certain(target, keepsTables: true) else { return nil }
         // A map may have whole URLs.
@@ -151,7 +155,7 @@ struct NginxText {
         return route
     }
 
-    /// The parts of a URL, or of a path alone; variables may stand for each.
+    /// Splits a URL or path into components, each of which may contain variables.
     private static func parts(of target: String) -> (scheme: String?, host: String?, port: String?, path: String) {
         let target = target.replacing("${request_uri}", with: "$request_uri")
         guard let sign = target.firstRange(of: "://"),
@@ -167,7 +171,7 @@ struct NginxText {
         return (String(target[..<sign.lowerBound]), authority.first, port, String(rest[end...]))
     }
 
-    /// An answer whose Location field is the target as it is written.
+    /// A response whose Location header is the target as written.
     private func located(_ target: String, _ status: Int) -> WrittenRoute? {
         let target = target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?")
         return template(target).map { location in

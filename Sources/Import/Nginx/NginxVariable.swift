@@ -12,7 +12,7 @@ enum NginxVariable {
         return nil
     }
 
-    /// The property of a request that a variable stands for; nil when conditions do not have it.
+    /// The request attribute for a variable, or nil if routes cannot match on it.
     static func subject(_ name: String) -> Condition.Subject? {
         switch name {
         case "host", "http_host": .host
@@ -28,10 +28,9 @@ enum NginxVariable {
         }
     }
 
-    /// A condition that a text with a variable has a value, written as in a `map`: `~` begins an expression.
+    /// A condition that a string with variables has a value, in `map` syntax: `~` starts a regex.
     ///
-    /// `isKey`: Whether the value stands in a `map`, where capitals make no difference. `depth`: How many variables of the files
-    /// have led here; they may refer to one another in a loop.
+    /// `isMapKey`: Map keys are case-insensitive. `depth`: The recursion depth; variables may be cyclic.
     static func condition(
         _ source: String,
         _ wanted: String,
@@ -49,7 +48,7 @@ enum NginxVariable {
                 condition($0, wanted, in: scope, isKey: isKey, depth: depth + 1)
             }
         }
-        // Too long a table for a condition on each of its keys.
+        // The map is too large to expand into a condition per key.
         if let map = scope.map(of: name).map({ Condition.Subject.map($0) }) {
             if wanted.isEmpty { return .not(.condition(map, [.anything])) }
             return .condition(map, [pattern(wanted, isHost: false)])
@@ -67,7 +66,7 @@ enum NginxVariable {
         case "ssl_client_verify" where pattern.text == "SUCCESS":
             return .condition(.header("x-forwarded-client-cert"), [.anything])
         case "ssl_client_verify": return .not(.condition(.header("x-forwarded-client-cert"), [.anything]))
-        // A path has no query.
+        // A path match excludes the query.
         case "request_uri" where pattern.kind == .exact || pattern.text.contains("\\?"):
             return mapped("$uri$is_args$args", wanted, in: scope, isKey: isKey)
         default: break
@@ -82,14 +81,14 @@ enum NginxVariable {
         return .condition(subject, [pattern])
     }
 
-    /// The same by a map of its own, for what a route's match has no key for.
+    /// Uses a generated map to test a value that routes cannot match directly.
     private static func mapped(_ source: String, _ wanted: String, in scope: NginxScope, isKey: Bool) -> Expression {
         guard let key = NginxText(scope: scope).template(source), key.contains("${") else { return .unknown(source) }
         let isExpression = wanted.hasPrefix("~")
         let pattern =
             isExpression ? pattern(wanted, isHost: false) : Pattern(kind: .whole, text: Pattern.escaped(wanted))
         let ignoresCase = pattern.ignoresCase || isKey && !isExpression
-        // Expressions of maps match any part, as those of nginx do.
+        // Map regexes are unanchored, as in nginx.
         let expression = (ignoresCase ? "(?i)" : "") + (isExpression ? pattern.text : "^\(pattern.text)$")
         let name = scope.made.name(
             of: key,
@@ -100,7 +99,7 @@ enum NginxVariable {
         return .condition(.map(name), [.anything])
     }
 
-    /// The condition under which the text that counts, of several possible ones, meets another condition.
+    /// The condition that the first applicable value satisfies the predicate.
     static func folded(_ values: [NginxScope.Possible], _ holds: (String) -> Expression) -> Expression {
         values.reversed().reduce(.constant(false)) { rest, value in
             let here = holds(value.text)

@@ -1,12 +1,12 @@
-// Messages that stand within others.
+// Rules for nested Envoy messages.
 
 extension EnvoyTable {
-    /// The name under which the fields of a field's value are listed; nil where they are not looked at one by one.
+    /// The table key of the message nested in a field, or nil if its fields are not checked individually.
     static func part(_ field: String, of message: String) -> String? {
         ["\(message).\(field)", field].first { parts[$0] != nil }
     }
 
-    /// Fields that are read, by the field that holds them, or by the name of the filter whose settings they are.
+    /// The supported fields, by parent field or filter name.
     static let parts: [String: Set<String>] = [
         "retry_policy": ["retry_on", "num_retries", "per_try_timeout", "retriable_status_codes"],
         "hash_policy": ["header", "cookie", "query_parameter", "connection_properties"],
@@ -55,19 +55,19 @@ extension EnvoyTable {
     ]
 
     private static let context: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
-    private static let ciphers = Rule.changed("Apus has its own list")
+    private static let ciphers = Rule.changed("Apus uses its default list")
 
-    /// Fields of these messages that are not carried over, where there is more to say than that.
+    /// Specific advice for unsupported fields of nested messages.
     static let differentParts: [String: Rule] = [
-        "retry_policy.retry_back_off": .changed("a request is tried again without a pause"),
-        "retry_policy.retry_host_predicate": .changed("a request is tried again at another backend, if there is one"),
-        "hash_policy.cookie.ttl": .missing("no cookie is set: write sticky for the pool"),
+        "retry_policy.retry_back_off": .changed("retries have no backoff"),
+        "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
+        "hash_policy.cookie.ttl": .missing("no cookie is generated: set sticky for the pool"),
         "access_log.filter": .changed("all requests are logged"),
         "lb_endpoints.health_status": .changed("the backend gets requests: take it out of the pool, or drain it"),
-        "endpoint.health_check_config": .missing("checks go to the backend's own port: write health_check.port"),
+        "endpoint.health_check_config": .missing("checks go to the backend's own port: set health_check.port"),
         "outlier_detection.interval": .changed("a backend is ejected at the failure that reaches the limit"),
-        "thresholds.max_connections": .missing("write max_connections for the pool"),
+        "thresholds.max_connections": .missing("set max_connections for the pool"),
         "tls_params.cipher_suites": ciphers, "tls_params.ecdh_curves": ciphers,
-        "tls_params.tls_maximum_protocol_version": .changed("TLS 1.3 is spoken, too"),
+        "tls_params.tls_maximum_protocol_version": .changed("TLS 1.3 is also enabled"),
     ]
 }

@@ -7,11 +7,11 @@ enum EnvoyTable {
         return different[path] ?? differentParts[path] ?? (unneeded.contains(field) ? .unneeded(own) : nil)
     }
 
-    private static let own = "Apus chooses this itself"
+    private static let own = "Apus manages this automatically"
     private static let dynamic =
-        "Apus asks no management server: write the resources here, or under srv, file or url of backends"
+        "xDS is not supported: define the resources here, or discover backends with srv, file or url"
 
-    /// Fields that are read, by their message.
+    /// The supported fields, by message.
     private static let structure: [String: Set<String>] = [
         "bootstrap": [
             "static_resources", "listeners", "clusters", "dns_resolution_config", "typed_dns_resolver_config",
@@ -73,7 +73,7 @@ enum EnvoyTable {
         ],
     ]
 
-    /// Fields for something that Apus does by itself or does not need.
+    /// Fields whose behavior is built into Apus or does not apply.
     static let unneeded: Set<String> = [
         "admin", "node", "stat_prefix", "stats_sinks", "stats_config", "stats_flush_interval", "alt_stat_name",
         "flags_path", "watchdog", "watchdogs", "default_regex_engine", "codec_type", "http2_protocol_options",
@@ -86,93 +86,93 @@ enum EnvoyTable {
         "cleanup_interval", "upstream_connection_options",
     ]
 
-    private static let spans = "write traces.to with the collector's URL"
-    private static let duration = "an answer may go on for as long as it is not silent"
+    private static let spans = "set traces.to to the collector's URL"
+    private static let duration = "responses have an idle timeout but no maximum duration"
 
-    private static let messages = "messages of HTTP/1 are read and written by Apus's own rules"
-    private static let port = "backends get the Host field with its port"
+    private static let messages = "Apus applies its own HTTP/1 parsing and formatting rules"
+    private static let port = "backends get the Host header with its port"
     private static let paths =
-        "routes compare paths in one form, and backends get slashes and escapes as they were sent"
+        "routes match normalized paths; backends get slashes and escapes unchanged"
     private static let certificate = "X-Forwarded-Client-Cert has the hash and the names of a client's certificate"
 
-    /// A switch that makes a difference unless it is off.
+    /// The rule for a boolean option that matters only when enabled.
     private static func on(_ difference: String) -> Rule {
-        .with(["false"], .unneeded("off is what Apus does"), else: .changed(difference))
+        .with(["false"], .unneeded("off is the Apus default"), else: .changed(difference))
     }
 
-    private static let attempts = on("nobody is told the number of attempts")
-    private static let runtime = Rule.missing("values at run time count for nothing: all is as the file itself says")
-    private static let hello = Rule.missing("write timeouts.head for the listener")
+    private static let attempts = on("no attempt count header is sent")
+    private static let runtime = Rule.missing("runtime overrides are ignored; only static values apply")
+    private static let hello = Rule.missing("set timeouts.head for the listener")
 
-    /// Fields that are not carried over, or with a difference.
+    /// Fields that are not imported, or that behave differently.
     static let different: [String: Rule] = [
         "bootstrap.layered_runtime": runtime, "bootstrap.runtime": runtime,
-        "bootstrap.overload_manager": .missing("write node.max_connections"),
+        "bootstrap.overload_manager": .missing("set node.max_connections"),
         "listener.bind_to_port": .with(
             ["false"],
-            .missing("the listener is left out: Apus hands no connection from one listener to another"),
+            .missing("listener skipped: Apus cannot hand connections to another listener"),
             else: .unneeded("each listener has its port")
         ),
         "listener.listener_filters_timeout": hello, "listener.continue_on_listener_filters_timeout": hello,
-        "http_connection_manager.preserve_external_request_id": on("only trusted_proxies name a request's ID"),
-        "http_connection_manager.skip_xff_append": on("backends are told the client by X-Forwarded-For"),
+        "http_connection_manager.preserve_external_request_id": on("request IDs are accepted only from trusted_proxies"),
+        "http_connection_manager.skip_xff_append": on("backends get the client IP in X-Forwarded-For"),
         "http_connection_manager.http_protocol_options": .changed(messages),
         "cluster.http_protocol_options": .changed(messages),
         "cluster.protocol_selection": .changed(
-            "backends are asked by the pool's protocol, whichever the client speaks"
+            "the pool's protocol is used regardless of the client's"
         ),
-        "cluster.dns_lookup_family": .changed("the addresses of both families count"),
+        "cluster.dns_lookup_family": .changed("both IPv4 and IPv6 addresses are used"),
         "virtual_host.include_request_attempt_count": attempts,
         "virtual_host.include_attempt_count_in_response": attempts,
-        "tcp_proxy.max_connect_attempts": .missing("write retries.attempts for the pool"),
-        "provider.from_headers": .changed("tokens count in Authorization, and in no other field"),
-        "provider.forward_payload_header": .missing("backends do not get this field: write jwt.claim_headers"),
+        "tcp_proxy.max_connect_attempts": .missing("set retries.attempts for the pool"),
+        "provider.from_headers": .changed("Authorization is the only header checked for a token"),
+        "provider.forward_payload_header": .missing("backends do not get this header: set jwt.claim_headers"),
         "bootstrap.dynamic_resources": .missing(dynamic), "http_connection_manager.rds": .unserved(dynamic),
         "http_connection_manager.scoped_routes": .unserved(dynamic), "cluster.eds_cluster_config": .missing(dynamic),
         "bootstrap.tracing": .missing(spans), "http_connection_manager.tracing": .missing(spans),
-        "http_connection_manager.local_reply_config": .missing("write error_pages for the listener"),
-        "virtual_host.rate_limits": .missing("write rate_limit"), "action.rate_limits": .missing("write rate_limit"),
+        "http_connection_manager.local_reply_config": .missing("set error_pages for the listener"),
+        "virtual_host.rate_limits": .missing("set rate_limit"), "action.rate_limits": .missing("set rate_limit"),
         "action.max_stream_duration": .changed(duration), "action.max_grpc_timeout": .changed(duration),
-        "http_connection_manager.request_timeout": .changed("timeouts.body is for each part of a body"),
-        "action.cluster_header": .unserved("write a map, and pool: \"${map:NAME}\""),
-        "action.cluster_specifier_plugin": .unserved("write a route for each pool"),
-        "action.host_rewrite_header": .missing("write rewrite.host with a template"),
-        "match.dynamic_metadata": .unserved("write a match of the request"),
-        "match.tls_context": .unserved("write tls.client_certificates"),
-        "match.runtime_fraction": .changed("all requests take it"),
-        "redirect.regex_rewrite": .missing("write redirect.path for the route"),
-        "match.connect_matcher": .unserved("Apus is no forward proxy"),
-        "route_config.internal_only_headers": .changed("backends get these fields of no client, internal or not"),
-        "action.cluster_not_found_response_code": .changed("a route to a cluster that is not there is answered 501"),
+        "http_connection_manager.request_timeout": .changed("timeouts.body applies to each read of the body"),
+        "action.cluster_header": .unserved("add a map, and pool: \"${map:NAME}\""),
+        "action.cluster_specifier_plugin": .unserved("add a route for each pool"),
+        "action.host_rewrite_header": .missing("set rewrite.host with a template"),
+        "match.dynamic_metadata": .unserved("match on request attributes instead"),
+        "match.tls_context": .unserved("set tls.client_certificates"),
+        "match.runtime_fraction": .changed("the route applies to all matching requests"),
+        "redirect.regex_rewrite": .missing("set redirect.path for the route"),
+        "match.connect_matcher": .unserved("Apus is not a forward proxy"),
+        "route_config.internal_only_headers": .changed("these headers are removed for all clients"),
+        "action.cluster_not_found_response_code": .changed("a route to an unknown cluster returns 501"),
         "http_connection_manager.strip_any_host_port": on(port),
         "http_connection_manager.strip_matching_host_port": on(port),
         "http_connection_manager.normalize_path": on(paths), "http_connection_manager.merge_slashes": on(paths),
         "http_connection_manager.path_with_escaped_slashes_action": .changed(paths),
         "http_connection_manager.add_user_agent": on("backends get the client's User-Agent, or none"),
-        "http_connection_manager.server_name": .missing("write response_headers.set with Server"),
+        "http_connection_manager.server_name": .missing("set response_headers.set with Server"),
         "http_connection_manager.forward_client_cert_details": .changed(certificate),
         "http_connection_manager.set_current_client_cert_details": .changed(certificate),
         "cluster.cluster_type": .missing("name the backends in the pool"),
-        "cluster.lb_subset_config": .missing("write a pool for each subset"),
-        "cluster.load_balancing_policy": .missing("write algorithm"),
+        "cluster.lb_subset_config": .missing("add a pool for each subset"),
+        "cluster.load_balancing_policy": .missing("set algorithm"),
     ]
 
-    /// The rules for filters of requests, by the end of the filter's name.
+    /// The rules for HTTP filters, by the last component of the filter name.
     static let filters: [String: Rule] = [
         "router": .structure, "buffer": .structure, "local_ratelimit": .structure, "health_check": .structure,
         "cors": .structure, "jwt_authn": .structure, "ext_authz": .structure, "basic_auth": .structure,
         "compressor": .structure,
         "gzip": .structure,
-        "decompressor": .missing("bodies are passed on as they are"),
-        "grpc_web": .missing("let the backend speak gRPC-Web"), "lua": .refused("Apus runs no code of its users"),
-        "wasm": .refused("Apus runs no code of its users"), "golang": .refused("Apus runs no code of its users"),
-        "ratelimit": .missing("write rate_limit"), "fault": .missing("Apus makes no faults"),
-        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("write mirror for the routes"),
-        "grpc_stats": .unneeded("metrics count calls, too"),
-        "grpc_http1_bridge": .missing("let clients speak gRPC by HTTP/2"),
-        "original_src": .missing("write send_proxy for the pool"),
-        "rbac": .refused("write its rules as routes with match.client and respond"),
-        "oauth2": .refused("write forward_auth with a service such as oauth2-proxy"),
-        "csrf": .refused("let the backend look at Origin"),
+        "decompressor": .missing("bodies are forwarded unchanged"),
+        "grpc_web": .missing("handle gRPC-Web in the backend"), "lua": .refused("scripting is not supported"),
+        "wasm": .refused("scripting is not supported"), "golang": .refused("scripting is not supported"),
+        "ratelimit": .missing("set rate_limit"), "fault": .missing("fault injection is not supported"),
+        "cache": .missing("Apus has no cache: keep one behind it"), "tap": .missing("set mirror for the routes"),
+        "grpc_stats": .unneeded("metrics already include gRPC calls"),
+        "grpc_http1_bridge": .missing("clients must use gRPC over HTTP/2"),
+        "original_src": .missing("set send_proxy for the pool"),
+        "rbac": .refused("add its rules as routes with match.client and respond"),
+        "oauth2": .refused("set forward_auth with a service such as oauth2-proxy"),
+        "csrf": .refused("check the Origin header in the backend"),
     ]
 }

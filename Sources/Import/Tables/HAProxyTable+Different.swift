@@ -1,156 +1,158 @@
-// Keywords of HAProxy that are not carried over, or with a difference.
+// HAProxy keywords that are not imported, or that behave differently.
 
 extension HAProxyTable {
-    private static let code = "Apus runs no code of its users"
-    private static let bodies = "bodies are passed on as they are"
-    private static let errors = "clients see Apus's own errors and the backends'; write error_pages"
-    private static let connection = "backends are asked for a connection only"
-    private static let answers = "write response_rules for the routes"
+    private static let code = "scripting is not supported"
+    private static let bodies = "bodies are forwarded unchanged"
+    private static let errors = "clients get the default or backend error pages; set error_pages"
+    private static let connection = "health checks only open a connection"
+    private static let answers = "set response_rules for the routes"
     private static let cache = "Apus has no cache: keep one behind it, such as nginx or Varnish"
-    private static let names = "name the backends in a pool; names are looked up again"
+    private static let names = "list the backends in a pool; their names are re-resolved"
 
-    private static let environment = "give Apus the variables that the new file names by ${env:…}"
-    private static let packets = "Apus marks no packets"
-    private static let head = "a head may have 32KiB: write limits.header_size for the listener"
-    private static let fieldNames = "the capitals in names of fields are not adjusted"
+    private static let environment = "set the variables referenced as ${env:…} in the environment of Apus"
+    private static let packets = "packet marking is not supported"
+    private static let head = "headers are limited to 32KiB: set limits.header_size for the listener"
+    private static let fieldNames = "the case of header names is not adjusted"
     static let socketFile =
-        "only the node's user may connect to its Unix socket: let others in by a socket unit"
-    static let mozilla = "Mozilla's intermediate settings hold; write tls.ciphers and tls.minimum_version for others"
+        "only the Apus user can connect to the Unix socket: use a systemd socket unit to allow others"
+    static let mozilla = "Mozilla's intermediate profile is used; set tls.ciphers and tls.minimum_version to change it"
 
-    /// The rule for options of TLS: those that ask for no more than TLS 1.2 need nothing, and neither do some others.
+    /// The rule for TLS options.
+    ///
+    /// Those that only require TLS 1.2, and those in `besides`, need no action.
     private static func versions(besides: Set<String>) -> Rule {
         let usual = besides.union(["ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets"])
-        return .by { $0.allSatisfy(usual.contains) ? .unneeded("clients speak TLS 1.2 or 1.3") : .changed(mozilla) }
+        return .by { $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(mozilla) }
     }
 
     private static let connect = Rule.by { words in
-        let advice = "checks connect as requests do"
+        let advice = "health checks use the pool's connection settings"
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
     }
 
     static let different: [String: Rule] = [
         "nbproc": .changed("a node has a thread for each core; start more instances for more processes"),
-        "debug": .changed("write log.level: debug"), "limited-quic": .changed(Conversion.http3Advice),
+        "debug": .changed("set log.level: debug"), "limited-quic": .changed(Conversion.http3Advice),
         "log-steps": .changed("the access log has one line for each request, at its end"),
         "prealloc-fd": .changed("the table of open files grows as it is needed"),
-        "option forceclose": .changed("connections are kept between requests"),
-        "option http-use-htx": .changed("Apus has one parser for requests, and no choice of it"),
-        "redispatch": .changed("another backend is asked wherever one cannot be reached"),
-        "unique-id-header": .structure, "unique-id-format": .changed("each request has a random one"),
+        "option forceclose": .changed("connections are kept alive between requests"),
+        "option http-use-htx": .changed("the HTTP parser is not configurable"),
+        "redispatch": .changed("failed connections are always retried on another backend"),
+        "unique-id-header": .structure, "unique-id-format": .changed("request IDs are random"),
         "errorfiles": .missing(errors), "errorloc": .missing(errors), "errorloc302": .missing(errors),
         "errorloc303": .missing(errors), "http-error": .missing(errors),
         "filter": .by { words in
-            // Filters that look at requests before they go on.
+            // SPOE filters may make access decisions.
             ["spoe"].contains(words.first)
-                ? .refused("Apus asks no agent: write forward_auth, or let the backend do it")
+                ? .refused("SPOE is not supported: set forward_auth, or handle this in the backend")
                 : words.first == "trace"
                     ? .unneeded("it only writes to a log")
-                    : words.first == "compression" ? .unneeded("compression says so itself") : .missing(bodies)
+                    : words.first == "compression" ? .unneeded("the compression setting is sufficient") : .missing(bodies)
         },
         "lua-load": .missing(code), "lua-load-per-thread": .missing(code), "lua-prepend-path": .missing(code),
-        "log-format": .missing("write log.access.format; json has all there is"),
+        "log-format": .missing("set log.access.format; json includes every field"),
         "error-log-format": .unneeded("the access log has errors, too"),
-        "option httpslog": .missing("write log.access; it has what is known of TLS"),
+        "option httpslog": .missing("set log.access; it includes TLS details"),
         "option mysql-check": .changed(connection), "option pgsql-check": .changed(connection),
         "option smtpchk": .changed(connection), "option ldap-check": .changed(connection),
         "option spop-check": .changed(connection), "option external-check": .changed(connection),
         "option ssl-hello-chk": .changed(connection),
         "http-check connect": connect, "tcp-check connect": connect,
-        "http-check disable-on-404": .changed("a backend that answers 404 is down, and not drained"),
+        "http-check disable-on-404": .changed("a backend that returns 404 is marked down, not drained"),
         "option transparent": .missing("Apus connects from its own address"),
-        "option http_proxy": .missing("Apus is no forward proxy"),
-        "option checkcache": .missing("answers with cookies are passed on whatever they say of caches"),
-        "option accept-invalid-http-request": .changed("what is no valid request is answered 400"),
-        "option accept-unsafe-violations-in-http-request": .changed("what is no valid request is answered 400"),
-        "option accept-invalid-http-response": .changed("what is no valid answer becomes 502"),
-        "option accept-unsafe-violations-in-http-response": .changed("what is no valid answer becomes 502"),
-        "source": .missing("the system chooses the address that backends see"),
+        "option http_proxy": .missing("Apus is not a forward proxy"),
+        "option checkcache": .missing("responses with cookies are forwarded even if cacheable"),
+        "option accept-invalid-http-request": .changed("invalid requests get 400"),
+        "option accept-unsafe-violations-in-http-request": .changed("invalid requests get 400"),
+        "option accept-invalid-http-response": .changed("invalid responses become 502"),
+        "option accept-unsafe-violations-in-http-response": .changed("invalid responses become 502"),
+        "source": .missing("the kernel chooses the source address"),
         "dispatch": .missing("name the backends in a pool"), "disabled": .missing("leave the section out"),
-        "email-alert": .missing("let Prometheus alert by apus_backend_up"),
-        "rate-limit": .missing("write rate_limit for the listener"),
+        "email-alert": .missing("alert on apus_backend_up in Prometheus"),
+        "rate-limit": .missing("set rate_limit for the listener"),
         "force-persist": .missing("a drained backend keeps its clients"),
-        "ignore-persist": .missing("write a pool without sticky for these routes"),
-        "use-fcgi-app": .missing("Apus speaks HTTP with backends alone"),
-        "http-request set-method": .missing("methods are passed on as they are"),
+        "ignore-persist": .missing("add a pool without sticky for these routes"),
+        "use-fcgi-app": .missing("only HTTP backends are supported"),
+        "http-request set-method": .missing("methods are forwarded unchanged"),
         "http-request cache-use": .missing(cache), "http-response cache-store": .missing(cache),
         "http-request set-dst": .missing(names), "http-request set-dst-port": .missing(names),
         "http-request do-resolve": .missing(names),
-        "http-request set-timeout": .missing("write timeouts for the route"),
+        "http-request set-timeout": .missing("set timeouts for the route"),
         "http-request early-hint": .missing("backends may send 103 themselves"),
-        "http-request set-priority-class": .missing("requests wait in the order in which they came"),
-        "http-request set-priority-offset": .missing("requests wait in the order in which they came"),
-        "http-request send-spoe-group": .refused("Apus asks no agent: write forward_auth, or let the backend do it"),
-        "http-response silent-drop": .refused("Apus passes every answer on: let the backend refuse"),
-        "http-response send-spoe-group": .missing("Apus asks no agent"),
+        "http-request set-priority-class": .missing("queued requests are served in arrival order"),
+        "http-request set-priority-offset": .missing("queued requests are served in arrival order"),
+        "http-request send-spoe-group": .refused("SPOE is not supported: set forward_auth, or handle this in the backend"),
+        "http-response silent-drop": .refused("responses cannot be denied: reject in the backend"),
+        "http-response send-spoe-group": .missing("SPOE is not supported"),
         "http-request set-src-port": .missing("the client's port is that of its connection"),
-        "http-send-name-header": .missing("backends are not told their names"),
+        "http-send-name-header": .missing("the server name is not sent to backends"),
         "tcp-check send-lf": .changed(connection), "tcp-check send-binary-lf": .changed(connection),
-        "http-request ot-group": .missing("write traces"), "http-response ot-group": .missing("write traces"),
-        "http-after-response ot-group": .missing("write traces"),
-        "http-response deny": .refused("Apus passes every answer on: let the backend refuse"),
+        "http-request ot-group": .missing("set traces"), "http-response ot-group": .missing("set traces"),
+        "http-after-response ot-group": .missing("set traces"),
+        "http-response deny": .refused("responses cannot be denied: reject in the backend"),
         "http-response return": .missing(answers), "http-response redirect": .missing(answers),
         "http-response allow": .missing(answers), "http-after-response allow": .missing(answers),
-        "rsprep": .missing(answers), "rspirep": .missing(answers), "rspdeny": .refused("let the backend refuse"),
-        "rspideny": .refused("let the backend refuse"),
-        "reqdeny": .refused("write a route with respond"), "reqideny": .refused("write a route with respond"),
-        "reqtarpit": .refused("write a route with respond"), "reqitarpit": .refused("write a route with respond"),
-        "reqallow": .missing("write a route"), "reqpass": .missing("write a route"),
+        "rsprep": .missing(answers), "rspirep": .missing(answers), "rspdeny": .refused("reject in the backend"),
+        "rspideny": .refused("reject in the backend"),
+        "reqdeny": .refused("add a route with respond"), "reqideny": .refused("add a route with respond"),
+        "reqtarpit": .refused("add a route with respond"), "reqitarpit": .refused("add a route with respond"),
+        "reqallow": .missing("add a route"), "reqpass": .missing("add a route"),
         "setenv": .missing(environment), "presetenv": .missing(environment), "resetenv": .missing(environment),
         "unsetenv": .missing(environment),
-        "default-path": .missing("write the paths of files in full, and import again"),
-        "unix-bind": .missing(socketFile), "dispatch-timeout": .missing("write timeouts.connect for the pool"),
+        "default-path": .missing("use absolute paths and import again"),
+        "unix-bind": .missing(socketFile), "dispatch-timeout": .missing("set timeouts.connect for the pool"),
         "harden.reject-privileged-ports.tcp": .missing("clients may come from any port"),
         "hash-balance-factor": .with(
             ["0"],
-            .unneeded("0 is no bound"),
-            else: .changed("a key stays with its backend, however busy that is")
+            .unneeded("0 means unbounded"),
+            else: .changed("a key stays on its backend regardless of load")
         ),
         "http-request set-tos": .missing(packets), "http-request set-mark": .missing(packets),
         "http-response set-tos": .missing(packets), "http-response set-mark": .missing(packets),
-        "option prefer-last-server": .changed("each request is balanced by itself; write sticky for the pool"),
-        "option http-tunnel": .changed("routes are for all requests of a connection, not only for its first"),
-        "option disable-h2-upgrade": .changed("clients may speak HTTP/2"),
-        "timeout tarpit": .changed("clients are refused at once"),
-        "timeout client-hs": .missing("write tls.handshakes.timeout"),
-        "http-check send-state": .missing("checks have no field X-Haproxy-Server-State"),
+        "option prefer-last-server": .changed("each request is balanced separately; set sticky for the pool"),
+        "option http-tunnel": .changed("every request on a connection is routed, not only the first"),
+        "option disable-h2-upgrade": .changed("HTTP/2 stays enabled"),
+        "timeout tarpit": .changed("clients are denied immediately"),
+        "timeout client-hs": .missing("set tls.handshakes.timeout"),
+        "http-check send-state": .missing("health checks do not send X-Haproxy-Server-State"),
         "option persist": .changed("clients of a backend that is down go to another one"),
-        "persist": .missing("cookies of RDP are not read: write sticky"),
-        "http-request disable-l7-retry": .missing("write retries: off for the routes"),
-        "option originalto": .missing("backends get no X-Original-To but a client's own: write request_headers"),
+        "persist": .missing("RDP cookies are not supported: set sticky"),
+        "http-request disable-l7-retry": .missing("set retries: off for the routes"),
+        "option originalto": .missing("X-Original-To is forwarded but not added: set request_headers"),
         "http-request normalize-uri": .changed(
-            "routes compare paths in one form, and backends get escapes as they came"
+            "routes match normalized paths; backends get escapes unchanged"
         ),
-        "http-request wait-for-body": .missing("write request_buffering: true for the pool"),
-        "http-response wait-for-body": .changed("answers go on as they come"),
-        "compression offload": .changed("backends get Accept-Encoding, and what they compress goes on as it is"),
-        "compression direction": .changed("only answers are compressed"),
+        "http-request wait-for-body": .missing("set request_buffering: true for the pool"),
+        "http-response wait-for-body": .changed("responses are streamed"),
+        "compression offload": .changed("Accept-Encoding is forwarded, and compressed responses pass through"),
+        "compression direction": .changed("only responses are compressed"),
         "tune.bufsize": .missing(head), "tune.http.maxhdr": .missing(head),
-        "ssl-server-verify": .structure, "ssl-dh-param-file": .unneeded("keys are agreed on by elliptic curves"),
+        "ssl-server-verify": .structure, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
         "ssl-default-bind-options": versions(besides: ["TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers"]
         ),
         "ssl-default-server-options": versions(besides: []),
-        "issuers-chain-path": .missing("clients get what is in a certificate's file: write its chain there"),
+        "issuers-chain-path": .missing("append the chain to the certificate file"),
         "program": .missing("let systemd run it"), "tcp-response content": .missing(bodies),
     ]
 
-    /// Rules for all keywords that begin in the same way.
+    /// Rules by keyword prefix.
     static let families: [(String, Rule)] = [
         ("tune.", .unneeded("buffers and tables grow as they are needed")),
-        ("ssl-load-", .missing("name files that have a certificate with its chain and its key")),
+        ("ssl-load-", .missing("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(mozilla)),
-        ("profiling", .unneeded("it only measures")), ("httpclient.", .unneeded("no code asks for anything")),
+        ("profiling", .unneeded("only affects profiling")), ("httpclient.", .unneeded("there are no scripts that send requests")),
         ("http-request lua.", .refused(code)), ("http-response lua.", .missing(code)),
-        ("http-request sc-", .unneeded("what clients are counted for is carried over where a rule looks at it")),
-        ("http-response sc-", .unneeded("what clients are counted for is carried over where a rule looks at it")),
+        ("http-request sc-", .unneeded("counters are imported with the rules that use them")),
+        ("http-response sc-", .unneeded("counters are imported with the rules that use them")),
         ("http-request set-map", .missing(code)), ("http-request del-map", .missing(code)),
         ("http-request add-acl", .missing(code)), ("http-request del-acl", .missing(code)),
         ("http-response set-map", .missing(code)), ("http-response add-acl", .missing(code)),
         ("http-response del-acl", .missing(code)), ("http-response del-map", .missing(code)),
         ("h1-case", .missing(fieldNames)), ("option h1-case", .missing(fieldNames)),
-        ("h1-", .changed("messages are read by Apus's own rules")),
-        ("maxconnrate", .missing("write rate_limit for the listener")),
-        ("maxsess", .missing("write rate_limit for the listener")),
-        ("maxssl", .missing("write max_connections and tls.handshakes for the listener")),
+        ("h1-", .changed("Apus applies its own HTTP/1 parsing rules")),
+        ("maxconnrate", .missing("set rate_limit for the listener")),
+        ("maxsess", .missing("set rate_limit for the listener")),
+        ("maxssl", .missing("set max_connections and tls.handshakes for the listener")),
         ("maxpipes", .unneeded("nothing is spliced")), ("maxcomp", .unneeded("compression has limits of its own")),
         ("maxzlib", .unneeded("compression has limits of its own")),
     ]

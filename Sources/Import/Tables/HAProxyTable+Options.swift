@@ -1,19 +1,19 @@
-// Options behind `server` and `bind`.
+// Options of `server` and `bind` lines.
 
 extension HAProxyTable {
-    /// An option of a line.
+    /// A `server` or `bind` option.
     struct Option {
-        /// Whether a value follows it.
+        /// Whether the option takes a value.
         var hasValue = false
         var rule: Rule
     }
 
-    private static let own = "Apus has no such setting, and chooses this itself"
-    private static let sessions = "handshakes are as Mozilla recommends them, and sessions are resumed"
-    private static let header = "the PROXY header has what send_proxy: v2 writes, and no more"
-    private static let offered = "clients of a listener for requests may speak HTTP/2 and HTTP/1.1"
+    private static let own = "not configurable; Apus manages this automatically"
+    private static let sessions = "TLS follows Mozilla's recommendations, with session resumption"
+    private static let header = "only the PROXY header of send_proxy: v2 is sent, without extra options"
+    private static let offered = "HTTP listeners offer HTTP/2 and HTTP/1.1"
 
-    /// Those of `server` and `default-server`.
+    /// The options of `server` and `default-server`.
     static let server = options(
         [
             ("weight maxconn backup disabled port inter rise fall slowstart cookie", true, .structure),
@@ -23,9 +23,9 @@ extension HAProxyTable {
             ),
             ("check ssl send-proxy send-proxy-v2 check-ssl", false, .structure),
             ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(header)),
-            ("check-send-proxy", false, .unneeded("checks begin as other connections do")),
+            ("check-send-proxy", false, .unneeded("health checks follow the pool's send_proxy")),
             ("fastinter downinter addr", true, .structure),
-            ("check-sni check-alpn check-proto", true, .changed("checks connect as requests do")),
+            ("check-sni check-alpn check-proto", true, .changed("health checks use the pool's connection settings")),
             ("ssl-min-ver", true, .with(["TLSv1.2"], .unneeded(sessions), else: .changed(mozilla))),
             ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(mozilla)),
             (
@@ -43,31 +43,31 @@ extension HAProxyTable {
             ),
             ("enabled stick tfo", false, .unneeded(own)),
             ("log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true, .changed(own)),
-            ("check-reuse-pool", false, .changed("checks use no connection of requests")),
+            ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("all addresses of a name are backends")),
-            ("init-state", true, .changed("the first check decides")),
-            ("hash-key", true, .changed("keys are spread over the backends in Apus's own way")),
-            ("non-stick", false, .changed("clients stay with this backend as with the others")),
-            ("strict-maxconn", false, .changed("max_connections counts no idle connections")),
+            ("init-state", true, .changed("the first health check sets the initial state")),
+            ("hash-key", true, .changed("Apus maps keys to backends differently")),
+            ("non-stick", false, .changed("sticky sessions also apply to this backend")),
+            ("strict-maxconn", false, .changed("max_connections excludes idle connections")),
             (
                 "proxy-v2-options set-proxy-v2-tlv-fmt", true,
                 .missing(header)
             ),
-            ("minconn maxqueue", true, .missing("write max_connections and queue.limit")),
-            ("on-error on-marked-up", true, .missing("checks and passive_health decide")),
-            ("crl-file", true, .missing("Apus asks no lists of revoked certificates for backends")),
-            ("source", true, .missing("the system chooses the address that backends see")),
-            ("interface usesrc namespace", true, .missing("the system chooses the address that backends see")),
-            ("redir", true, .missing("write a route with redirect")),
-            ("track", true, .missing("write a health_check for the pool")),
-            ("socks4", true, .missing("Apus connects to backends itself")), ("check-via-socks4", false, .structure),
-            ("agent-check", false, .missing("Apus asks no agents: let them set weights by the admin API")),
+            ("minconn maxqueue", true, .missing("set max_connections and queue.limit")),
+            ("on-error on-marked-up", true, .missing("use health_check and passive_health")),
+            ("crl-file", true, .missing("CRLs are not supported for backends")),
+            ("source", true, .missing("the kernel chooses the source address")),
+            ("interface usesrc namespace", true, .missing("the kernel chooses the source address")),
+            ("redir", true, .missing("add a route with redirect")),
+            ("track", true, .missing("add a health_check for the pool")),
+            ("socks4", true, .missing("Apus connects to backends directly")), ("check-via-socks4", false, .structure),
+            ("agent-check", false, .missing("agent checks are not supported: set weights through the admin API")),
             ("agent-port agent-addr agent-inter agent-send", true, .structure),
         ],
         flags: ["backup", "disabled"]
     )
 
-    /// Those of `bind`.
+    /// The options of `bind`.
     static let bind = options(
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .structure),
@@ -77,7 +77,7 @@ extension HAProxyTable {
             ("no-alpn", false, .changed(offered)), ("npn proto", true, .changed(offered)),
             ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(mozilla)),
             ("force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-tlsv13", false, .changed(mozilla)),
-            ("ocsp-update", true, .missing("handshakes have no answer of an OCSP responder")),
+            ("ocsp-update", true, .missing("OCSP stapling is not supported")),
             ("tls-ticket-keys", true, .unneeded(sessions)),
             (
                 "allow-0rtt no-sslv3 no-tlsv10 no-tlsv11 no-tls-tickets prefer-client-ciphers no-ca-names",
@@ -90,17 +90,17 @@ extension HAProxyTable {
             ("tfo defer-accept v4v6", false, .unneeded(own)),
             ("guid guid-prefix cc idle-ping label quic-cc-algo quic-socket", true, .changed(own)),
             ("ktls quic-force-retry", false, .changed(own)),
-            ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener refuse unknown names")),
+            ("no-strict-sni", false, .changed("only strict-sni on this line makes a listener reject unknown names")),
             ("gid group uid user mode", true, .missing(socketFile)),
-            ("tcp-md5sig", true, .refused("Apus checks no signatures of packets")),
-            ("interface namespace", true, .refused("write the address of that interface")),
+            ("tcp-md5sig", true, .refused("TCP MD5 signatures are not supported")),
+            ("interface namespace", true, .refused("listen on the address of that interface")),
             (
                 "ca-ignore-err crt-ignore-err", true,
-                .missing("whoever has a certificate that does not count is turned away")
+                .missing("invalid client certificates are always rejected")
             ),
-            ("accept-netscaler-cip", true, .missing("have the front send a PROXY header")),
-            ("ca-sign-file ca-sign-pass", true, .missing("Apus signs no certificates")),
-            ("generate-certificates transparent", false, .missing("Apus is no transparent proxy")),
+            ("accept-netscaler-cip", true, .missing("make the downstream proxy send a PROXY header")),
+            ("ca-sign-file ca-sign-pass", true, .missing("Apus does not sign certificates")),
+            ("generate-certificates transparent", false, .missing("Apus is not a transparent proxy")),
         ],
         flags: []
     )

@@ -1,14 +1,14 @@
-// Keywords of HAProxy that need no counterpart, by the reason why.
+// HAProxy keywords that need no equivalent, grouped by reason.
 
 extension HAProxyTable {
-    private static let processes = "systemd and the program see to processes, users and files of their own"
+    private static let processes = "systemd and Apus manage processes, users and runtime files"
     private static let memory = "buffers and tables grow as they are needed"
-    private static let sending = "it only says how bytes are handed to the kernel"
-    private static let connections = "when a connection is closed between two requests makes no difference"
-    private static let logging = "the access log has a line for each request, with what is known of it"
-    private static let counters = "what clients are counted for is carried over where a rule looks at it"
-    private static let statistics = "there is no page with statistics that it could be for"
-    private static let checks = "it changes nothing in what a check asks"
+    private static let sending = "only tunes kernel I/O"
+    private static let connections = "only affects when idle connections are closed"
+    private static let logging = "the access log records every request in full"
+    private static let counters = "counters are imported with the rules that use them"
+    private static let statistics = "there is no stats page"
+    private static let checks = "does not affect the health check request"
 
     static let unneeded: [String: Rule] = Dictionary(
         uniqueKeysWithValues: reasons.flatMap { reason, names in
@@ -84,10 +84,10 @@ extension HAProxyTable {
             tcp-check unset-var, spread-checks
             """
         ),
-        ("another backend is asked where one cannot be reached", "option redispatch"),
-        ("no request is read before its handshake is over", "http-request wait-for-handshake"),
+        ("failed connections are retried on another backend", "option redispatch"),
+        ("requests are read only after the TLS handshake", "http-request wait-for-handshake"),
         (
-            "rules that do nothing are told by apus check",
+            "apus check reports rules that have no effect",
             "http-request strict-mode, http-response strict-mode, http-after-response strict-mode"
         ),
     ]

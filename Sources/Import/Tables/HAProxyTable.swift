@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// The rule for each keyword of HAProxy.
 enum HAProxyTable {
-    /// Keywords that belong together with the next word.
+    /// The first words of two-word keywords.
     static let pairs: Set<String> = [
         "option", "timeout", "http-request", "http-response", "http-after-response", "tcp-request", "tcp-response",
         "stats",
@@ -15,13 +15,13 @@ enum HAProxyTable {
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
-    /// The rules for keywords by their whole names.
+    /// Rules by exact keyword.
     static let rules: [String: Rule] = Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
         .merging(different) { $1 }
 
-    /// Keywords that are read by code of their own.
+    /// Keywords that have dedicated import code.
     private static let structure = [
         "acl", "bind", "server", "default-server", "server-template", "use_backend", "default_backend", "mode",
         "use-server",
@@ -53,7 +53,7 @@ enum HAProxyTable {
         "stats enable", "stats uri",
     ]
 
-    /// Keywords for which Apus has a key.
+    /// Keywords that map directly to an Apus key.
     private static let keys: [String: Rule] = [
         "maxconn": .key(.listener, "max_connections", .number),
         "timeout connect": .key(.pool, "timeouts.connect", .milliseconds),
@@ -64,13 +64,13 @@ enum HAProxyTable {
         "option http-buffer-request": .key(.pool, "request_buffering", .always("true")),
         "option abortonclose": .key(.pool, "abort_on_close", .always("true")),
         "timeout queue": .key(.pool, "queue.timeout", .milliseconds),
-        // Who has proven on a connection who he is may be the only one to use it.
+        // With connection-based authentication, a connection must not be shared between clients.
         "http-reuse": .key(.pool, "keepalive", Conversion { $0.first == "never" ? "0" : nil }),
         "retries": .key(
             .pool,
             "retries",
             Conversion { words in
-                // HAProxy does not count the first attempt. Three further ones are the default of both programs.
+                // HAProxy does not count the first attempt. Both programs default to three retries.
                 guard let count = words.first.flatMap(Int.init), count != 3 else { return nil }
                 return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, Conversion.attemptMax))")]
             }
@@ -85,7 +85,7 @@ enum HAProxyTable {
 }
 
 extension Setting {
-    /// A mapping of keys and values that are computed.
+    /// Creates a mapping from key-value pairs.
     fileprivate init(pairs: [(String, Setting)]) {
         self = .mapping(Settings(entries: pairs.map { .init(key: $0.0, value: $0.1) }))
     }

@@ -1,16 +1,16 @@
-// Directives of nginx that need no counterpart, by the reason why.
+// nginx directives that need no equivalent, grouped by reason.
 
 extension NginxTable {
-    static let shared = "what nodes know of backends they share by gossip"
-    static let connections = "when a connection is closed between two requests makes no difference"
-    private static let processes = "systemd and the program see to processes, users and files of their own"
+    static let shared = "nodes share backend state by gossip"
+    static let connections = "only affects when idle connections are closed"
+    private static let processes = "systemd and Apus manage processes, users and runtime files"
     private static let memory = "buffers and tables grow as they are needed"
-    private static let sending = "it only says how bytes are handed to the kernel"
-    private static let logging = "the node's own log says what matters"
-    private static let handshakes = "handshakes are as Mozilla recommends them, and sessions are resumed"
-    private static let fileDetails = "it is about files, which are named where they are served"
-    private static let browsers = "it is for browsers that are no longer there"
-    private static let copies = "answers go on as they come, and wait in no file"
+    private static let sending = "only tunes kernel I/O"
+    private static let logging = "relevant events are in the node's log"
+    private static let handshakes = "TLS follows Mozilla's recommendations, with session resumption"
+    private static let fileDetails = "only tunes file serving, which is reported per location"
+    private static let browsers = "only affects obsolete browsers"
+    private static let copies = "responses are streamed, never buffered to disk"
 
     static let unneeded: [String: Rule] = Dictionary(
         uniqueKeysWithValues: reasons.flatMap { reason, names in
@@ -95,7 +95,7 @@ extension NginxTable {
             http2_push_preload
             """
         ),
-        ("it only says how compression does its work", "gzip_buffers gzip_hash gzip_no_buffer gzip_window"),
-        ("no answer names the program or its version", "server_tokens"),
+        ("only tunes compression", "gzip_buffers gzip_hash gzip_no_buffer gzip_window"),
+        ("responses reveal no server name or version", "server_tokens"),
     ]
 }

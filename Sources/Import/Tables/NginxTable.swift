@@ -5,24 +5,24 @@ enum NginxTable {
     /// The rule for a directive; nil for one that is not known.
     static func rule(for name: String) -> Rule? {
         if let rule = rules[name] { return rule }
-        // Modules have dozens of settings each, which all share a beginning.
+        // A module's many directives share a prefix.
         return families.first { name.hasPrefix($0.0) }?.1
     }
 
-    /// The rules for directives by their whole names.
+    /// Rules by exact directive name.
     static let rules: [String: Rule] =
         Dictionary(uniqueKeysWithValues: structure.map { ($0, .structure) })
         .merging(keys) { $1 }
         .merging(unneeded) { $1 }
         .merging(different) { $1 }
 
-    /// Directives that are read by code of their own.
+    /// Directives that have dedicated import code.
     private static let structure = [
         "http", "server", "location", "upstream", "events", "stream", "if", "map", "geo", "set", "split_clients",
         "include",
         "return", "rewrite", "break", "listen", "server_name", "root", "alias", "index", "try_files", "default_type",
         "types", "internal", "gzip_static", "zstd_static", "etag", "satisfy", "allow", "deny", "limit_except", "match",
-        // What serves a request.
+        // Content handlers.
         "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "autoindex",
         "dav_methods",
         "empty_gif", "random_index", "image_filter", "perl", "stub_status", "api", "status",
@@ -34,7 +34,7 @@ enum NginxTable {
         "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
         "proxy_ssl_name", "proxy_ssl_protocols", "grpc_ssl_verify", "grpc_ssl_trusted_certificate",
         "grpc_ssl_certificate", "grpc_ssl_certificate_key", "grpc_ssl_name",
-        // Answers.
+        // Responses.
         "add_header", "proxy_hide_header", "grpc_hide_header", "proxy_pass_header", "expires", "charset", "error_page",
         "proxy_intercept_errors", "grpc_intercept_errors", "gzip", "gzip_types", "gzip_min_length", "gzip_comp_level",
         "proxy_redirect", "proxy_cookie_path", "proxy_cookie_domain",
@@ -53,7 +53,7 @@ enum NginxTable {
         "access_log", "log_format", "resolver",
     ]
 
-    /// Directives for which Apus has a key.
+    /// Directives that map directly to an Apus key.
     private static let keys: [String: Rule] = [
         "client_max_body_size": .key(.route, "limits.body_size", .size),
         "client_body_timeout": .key(.route, "timeouts.body", .seconds),
@@ -94,7 +94,9 @@ enum NginxTable {
         $0.first.flatMap(Int.init).flatMap { $0 > 0 ? .text("\(min($0, Conversion.attemptMax))") : nil }
     }
 
-    /// All buffers together; without the directive both programs take 32 KiB.
+    /// The total size of all buffers.
+    ///
+    /// Both programs default to 32 KiB.
     private static let headerSize = Conversion { words in
         guard words.count == 2, let count = Int(words[0]), count < 1_024, let size = ForeignQuantity.size(words[1])
         else {
@@ -105,7 +107,7 @@ enum NginxTable {
 
     /// The rules for the directives of an `upstream`.
     static let upstream: [String: Rule] = [
-        "server": .structure, "zone": .unneeded(shared), "state": .missing("write the backends under the pool"),
+        "server": .structure, "zone": .unneeded(shared), "state": .missing("list the backends under the pool"),
         "keepalive": .key(.pool, "keepalive", .number),
         "keepalive_timeout": .key(.pool, "timeouts.keepalive", .seconds), "keepalive_requests": .unneeded(connections),
         "keepalive_time": .unneeded(connections), "least_conn": .key(.pool, "algorithm", .always("least_connections")),
@@ -119,9 +121,9 @@ enum NginxTable {
         ),
         "hash": .structure, "sticky": .structure, "include": .structure,
         "queue": .key(.pool, "queue.limit", .number),
-        "ntlm": .changed("each connection that a client has logged in is its alone, in all pools"),
+        "ntlm": .changed("in all pools, an authenticated connection is pinned to its client"),
         "resolver": .structure, "resolver_timeout": .structure,
-        "max_fails": .missing("write it behind each server, and import again"),
-        "check": .missing("write a health_check for the pool"),
+        "max_fails": .missing("move it to each server line and import again"),
+        "check": .missing("add a health_check for the pool"),
     ]
 }

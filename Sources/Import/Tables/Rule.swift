@@ -1,38 +1,44 @@
 import ApusConfiguration
 
-/// How a directive of another program is carried over.
+/// Specifies how a directive is imported.
 ///
-/// ``NginxTable``, ``HAProxyTable`` and ``EnvoyTable`` have one for each directive. When Apus gets a new feature, its directives
-/// move from `missing` or `refused` to `key`.
+/// ``NginxTable``, ``HAProxyTable`` and ``EnvoyTable`` have one rule per directive. When Apus gains a feature, its
+/// directives move from `missing` or `refused` to `key`.
 enum Rule: Sendable {
-    /// A key of Apus gets its value.
+    /// The value maps directly to an Apus key.
     case key(Owner, String, Conversion)
-    /// It is read by code of its own, as `server` and `proxy_pass` are.
+    /// Dedicated code imports the directive, as for `server` and `proxy_pass`.
     case structure
-    /// It makes no difference to clients and backends; the text says why.
+    /// The directive has no effect on clients or backends, for the given reason.
     case unneeded(String)
-    /// It is carried over, or done by Apus anyway, with a difference.
+    /// The directive is imported or built in, with the given difference.
     case changed(String)
-    /// It is not carried over; what to do instead.
+    /// The directive is not imported.
+    ///
+    /// The string is the remedy.
     case missing(String)
-    /// Requests that depend on it are answered 501; what to do instead.
+    /// Requests that depend on the directive get a 501.
+    ///
+    /// The string is the remedy.
     case unserved(String)
-    /// It restricts access in a way that cannot be carried over, so all requests that it is for are refused; what to do instead.
+    /// The directive is an unsupported access restriction, so affected requests are denied.
+    ///
+    /// The string is the remedy.
     case refused(String)
-    /// It depends on the words behind the directive's name.
+    /// The rule depends on the directive's arguments.
     case by(@Sendable ([String]) -> Rule)
 
-    /// The rule for these words.
+    /// The rule that applies to these arguments.
     func chosen(for words: [String]) -> Self { if case .by(let choose) = self { choose(words) } else { self } }
 
-    /// One rule where the first word is among these, and another for all else.
+    /// Uses `rule` if the first argument is in `words`, and `other` if not.
     static func with(_ words: Set<String>, _ rule: Self, else other: Self) -> Self {
         .by { $0.first.map(words.contains) ?? false ? rule : other }
     }
 
-    /// The remark on a directive; nil for one that is carried over.
+    /// The remark for a directive, or nil if it is imported exactly.
     ///
-    /// `rule`: Nil where none is known. `words`: Those behind its name.
+    /// `rule`: Nil for an unknown directive. `words`: The arguments.
     static func remark(_ rule: Self?, _ directive: String, _ words: [String], at place: Place) -> Remark? {
         switch rule {
         case .structure, .key: nil
@@ -42,7 +48,7 @@ enum Rule: Sendable {
         case .missing(let advice): Remark(kind: .missing, place: place, directive: directive, advice: advice)
         case .unserved(let advice): Remark(kind: .unserved, place: place, directive: directive, advice: advice)
         case .refused(let advice): Remark(kind: .refused, place: place, directive: directive, advice: advice)
-        case nil: Remark(kind: .missing, place: place, directive: directive, advice: "has no counterpart that is known")
+        case nil: Remark(kind: .missing, place: place, directive: directive, advice: "has no known equivalent")
         }
     }
 
@@ -52,25 +58,25 @@ enum Rule: Sendable {
     }
 }
 
-/// Makes a value for Apus from a directive's words; nil when there is none.
+/// Converts a directive's arguments to an Apus value, or to nil if there is none.
 struct Conversion: Sendable {
     let value: @Sendable ([String]) -> Setting?
 
-    /// How often a request is tried at most.
+    /// The maximum number of attempts per request.
     static let attemptMax = 5
-    /// What is said where another program tries more often.
+    /// The remark for a source that allows more attempts.
     static let attemptAdvice = "a request is tried \(attemptMax) times at most, the first one included"
-    /// What is said of HTTP/3, which needs a port for UDP that the package does not hold by itself.
-    static let http3Advice = "clients speak HTTP/2 until you write http3: true for the listener"
+    /// The remark for HTTP/3, which needs a UDP port that the package does not open by default.
+    static let http3Advice = "clients use HTTP/2 until you set http3: true for the listener"
 
-    /// The first word as it is.
+    /// The first argument, unchanged.
     static let text = Self { $0.first.map { .text($0) } }
     static let number = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
-    /// A time, in seconds unless it has a unit, as nginx reads it.
+    /// An nginx duration, in seconds by default.
     static let seconds = Self {
         ForeignQuantity.duration($0.joined(separator: " "), unit: 1_000).flatMap(ForeignQuantity.written)
     }
-    /// A time, in milliseconds unless it has a unit, as HAProxy reads it.
+    /// An HAProxy duration, in milliseconds by default.
     static let milliseconds = Self { ForeignQuantity.milliseconds($0.first ?? "").flatMap(ForeignQuantity.written) }
     /// A size; 0 means no limit.
     static let size = Self { words in
@@ -79,13 +85,15 @@ struct Conversion: Sendable {
         }
     }
 
-    /// The same value, whatever the words are.
+    /// A constant, regardless of the arguments.
     static func always(_ setting: Setting) -> Self { Self { _ in setting } }
 }
 
-/// Translates times and sizes.
+/// Parses and formats durations and sizes.
 enum ForeignQuantity {
-    /// Milliseconds of a time such as `90`, `1h 30m`, `250ms` or `0.25s`; `unit`: the milliseconds of a number without a unit.
+    /// Parses a duration such as `90`, `1h 30m` or `0.25s` into milliseconds.
+    ///
+    /// `unit` is the default unit in milliseconds.
     static func duration(_ text: String, unit: Double) -> Int? {
         let units = [
             "us": 0.001, "ms": 1, "s": 1_000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000,
@@ -104,13 +112,17 @@ enum ForeignQuantity {
         return sum < 1e12 ? Int(sum.rounded(.up)) : nil
     }
 
-    /// Milliseconds of a time as HAProxy reads it: `15min` is `15m`.
+    /// Parses an HAProxy duration into milliseconds.
+    ///
+    /// `15min` is read as `15m`.
     static func milliseconds(_ text: String) -> Int? {
         let unit = text.prefixMatch(of: #/\d+(?:us|ms|[smhd])/#).map { String($0.output) }
         return duration(unit ?? text, unit: 1)
     }
 
-    /// A time within the range that Apus accepts for timeouts; nil for 0.
+    /// Formats a timeout, clamped to the range that Apus accepts.
+    ///
+    /// Returns nil for 0.
     static func written(_ milliseconds: Int) -> Setting? {
         let time = min(milliseconds, 86_400_000)
         guard time > 0 else { return nil }
@@ -119,7 +131,7 @@ enum ForeignQuantity {
         return time.isMultiple(of: 1_000) ? "\(time / 1_000)s" : "\(time)ms"
     }
 
-    /// A time of any length, in the largest unit that gives a whole number.
+    /// Formats any duration in the largest unit that gives a whole number.
     static func long(_ seconds: Int) -> String {
         for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "m")] where seconds > 0 && seconds.isMultiple(of: unit) {
             return "\(seconds / unit)\(name)"
@@ -127,7 +139,7 @@ enum ForeignQuantity {
         return "\(seconds)s"
     }
 
-    /// Bytes of a size such as `10m`, `512k` or `1048576`.
+    /// Parses a size such as `10m`, `512k` or `1048576` into bytes.
     static func size(_ text: String) -> Int? {
         let digits = text.prefix(while: \.isNumber)
         let units = ["": 1, "k": 1 << 10, "m": 1 << 20, "g": 1 << 30]

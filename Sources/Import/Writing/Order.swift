@@ -22,7 +22,7 @@ enum Order {
     ]
     private static let ranks = Dictionary(uniqueKeysWithValues: keys.enumerated().map { ($1, $0) })
 
-    /// The settings with the known keys in this order; all others keep their place.
+    /// Sorts the settings if all keys are known; otherwise keeps their order.
     static func sorted(_ settings: Settings) -> Settings {
         guard settings.entries.allSatisfy({ ranks[$0.key] != nil }) else { return settings }
         return Settings(entries: settings.entries.sorted { ranks[$0.key, default: 0] < ranks[$1.key, default: 0] })

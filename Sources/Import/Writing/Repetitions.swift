@@ -1,13 +1,13 @@
 import ApusConfiguration
 
-/// Long values that several routes share: they are written once, with a name that the others refer to.
+/// Assigns YAML anchors to long values that several routes share.
 struct Repetitions {
     private static let minimumLength = 36
 
     private var names: [(value: Setting, name: String)] = []
     private var written: Set<String> = []
 
-    /// Finds them in the routes that will be written.
+    /// Finds the repeated values in the routes.
     init(_ routes: [WrittenRoute]) {
         var counted: [(key: String, value: Setting, count: Int)] = []
         for entry in routes.flatMap(\.settings.entries) where Writer.flow(entry.value).count >= Self.minimumLength {
@@ -23,8 +23,7 @@ struct Repetitions {
         }
     }
 
-    /// The anchor that is written before a value the first time (`&name`), and in its place later (`*name`); nil for a value
-    /// without one.
+    /// The anchor (`&name`) on a value's first use and the alias (`*name`) afterwards, or nil if it is not repeated.
     mutating func mark(_ value: Setting) -> (text: String, isReference: Bool)? {
         guard let name = names.first(where: { $0.value == value })?.name else { return nil }
         return written.insert(name).inserted ? ("&\(name)", false) : ("*\(name)", true)

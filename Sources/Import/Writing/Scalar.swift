@@ -1,8 +1,10 @@
 import Base
 
-/// Writes text in YAML, with quotes only where it needs them.
+/// Formats YAML scalars, quoting only when necessary.
 enum Scalar {
-    /// The text; `isInFlow`: whether it stands between braces or brackets.
+    /// Formats a string.
+    ///
+    /// `isInFlow` is true inside braces or brackets.
     static func written(_ text: String, isInFlow: Bool) -> String {
         if isPlain(text, isInFlow: isInFlow) { return text }
         let isPrintable = text.unicodeScalars.allSatisfy(PlainText.isHarmless)

@@ -1,15 +1,15 @@
 import ApusConfiguration
 
-/// Writes a configuration as one would write it by hand: small mappings in one line, all else one key a line.
+/// Writes a configuration as readable YAML: flow style for small mappings, block style otherwise.
 struct Writer {
-    /// Columns of a line that holds several values.
+    /// The maximum width of a flow-style line.
     private static let width = 100
     private static let commentWidth = 118
 
     private var text = ""
     private var repetitions: Repetitions
 
-    /// A configuration with its comments.
+    /// Renders a configuration and its comments.
     static func text(of site: Site) -> String {
         var writer = Self(repetitions: Repetitions(site.writtenRoutes))
         writer.comment(site.comments, indent: 0)
@@ -94,7 +94,9 @@ struct Writer {
         }
     }
 
-    /// An element of a list; `isBlock`: whether it has a line for each key in any case.
+    /// Writes a list element.
+    ///
+    /// `isBlock` forces block style.
     private mutating func element(_ value: Setting, indent: Int, isBlock: Bool = false) {
         let flow = value.text.map { Scalar.written($0, isInFlow: false) } ?? Self.flow(value)
         guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.width else {
@@ -107,7 +109,7 @@ struct Writer {
         text = before + String(repeating: " ", count: indent) + "- " + text.dropFirst(indent + 2)
     }
 
-    /// A value in one line.
+    /// Renders a value in flow style, on one line.
     static func flow(_ value: Setting) -> String {
         switch value {
         case .text(let text): Scalar.written(text, isInFlow: true)
@@ -137,10 +139,10 @@ struct Writer {
 }
 
 extension WrittenRoute {
-    /// Whether it only leads to a pool.
+    /// Whether the route only names a pool.
     fileprivate var isPlain: Bool { match.isEmpty && settings.isEmpty && target["pool"] != nil }
 
-    /// The route without the parts that are not written as keys.
+    /// The route without its comments and origin.
     fileprivate var withoutComments: Self {
         var route = self
         (route.comments, route.origin) = ([], nil)
@@ -149,14 +151,15 @@ extension WrittenRoute {
 }
 
 extension Site.Listener {
-    /// Whether it has the same routes as another listener.
     fileprivate func hasRoutes(of other: Self) -> Bool {
         kind == other.kind && routes.map(\.withoutComments) == other.routes.map(\.withoutComments)
     }
 }
 
 extension Site {
-    /// The routes that are written: listeners with the same ones refer to the first.
+    /// The routes to write.
+    ///
+    /// Listeners with identical routes alias the first.
     fileprivate var writtenRoutes: [WrittenRoute] {
         listeners.indices.filter { index in !listeners[..<index].contains { $0.hasRoutes(of: listeners[index]) } }
             .flatMap { listeners[$0].routes }
