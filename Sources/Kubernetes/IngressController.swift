@@ -1,21 +1,27 @@
 package import ApusConfiguration
 import Synchronization
 
-/// Has a node serve the Ingresses and Gateways of an API server: it follows the objects, translates them, and reports back.
+/// Watches Ingresses and Gateways, applies their configuration to the node, and writes their status.
 package final class IngressController: Sendable {
-    /// What the controller needs of its node.
+    /// The controller's interface to its node.
     package struct Node: Sendable {
-        /// The configuration in force, as the file has it.
+        /// Returns the active configuration from the file.
         package var file: @Sendable () -> Configuration
-        /// Replaces lists of backends, by name; nil forgets one.
+        /// Replaces backend lists by name.
+        ///
+        /// A nil value removes the list.
         package var supply: @Sendable ([String: [ListedBackend]?]) -> Void
-        /// Puts routes, pools and certificates in force; false where that has to be tried again.
+        /// Applies routes, pools and certificates.
+        ///
+        /// Returns false if the call must be retried.
         package var apply: @Sendable (SourceState) async -> Bool
-        /// All that is wrong with what is in force.
+        /// Returns the errors in the active configuration fragments.
         package var faults: @Sendable () -> [PartFault]
-        /// Asks one member of the cluster, or all, and returns the answers by their names; nil where none may be asked.
+        /// Queries one cluster member, or all, and returns responses by member name.
+        ///
+        /// Nil if queries are not allowed.
         package var ask: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
-        /// Its own name among them.
+        /// This node's member name.
         package var name: String
 
         package init(
@@ -29,9 +35,9 @@ package final class IngressController: Sendable {
         }
     }
 
-    /// What the translations ask of modules that this one does not have.
+    /// Validation functions from modules that this one does not depend on.
     package struct Checks: Sendable {
-        /// Gives what is wrong with a PCRE2 expression.
+        /// Returns the error in a PCRE2 regex, if any.
         var regex: @Sendable (String) -> String?
         var isUsable: @Sendable (SuppliedCertificate) -> Bool
 
@@ -44,22 +50,26 @@ package final class IngressController: Sendable {
     }
 
     private struct State {
-        /// By the key of a Service, the ports that pools need and that depend on it.
+        /// The ports in use, by the key of each Service that they depend on.
         var ports: [String: Set<ServicePort>] = [:]
-        /// The ports of the last translation, and those that only pools before it need.
+        /// The ports of the latest translation.
+        ///
+        /// `unneeded` has those that only older pools use.
         var needed = ShardedTable<Translation.PortUse>()
         var unneeded: Set<ServicePort> = []
-        /// Keys of the Ingresses that are served; nil until all objects are in force for the first time.
+        /// The keys of the served Ingresses.
+        ///
+        /// Nil until the first configuration is applied.
         var served: ShardedTable<String>?
-        /// What has to be written of the Gateways and routes that are in force.
+        /// Pending API writes for the active Gateways and routes.
         var writes: [any PendingWrite] = []
-        /// Why a status or an event was last not written, and until when that is said.
+        /// The last failure to write a status or event, and how long to report it.
         var writeTrouble: (text: String, until: ContinuousClock.Instant)?
     }
 
-    /// Between two looks at what has changed.
+    /// The interval between checks for changes.
     private static let interval = Duration.milliseconds(50)
-    /// A change of routes is followed by a pause of so many times the time that it took, in which further ones gather.
+    /// After applying routes, wait this multiple of the time taken, to batch further changes.
     private static let pauseFactor = 16
     private static let pauseMax = Duration.seconds(5)
 
@@ -77,14 +87,14 @@ package final class IngressController: Sendable {
         kinds = watches.map(\.name)
     }
 
-    /// Whether the objects are in force, so that the node knows what to answer; and in words how it came by them.
+    /// Whether the objects have been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
         let trouble = store.trouble.map { "the API server \($0)" }
         guard state.withLock({ $0.served != nil }) else { return (false, trouble ?? "reading the objects") }
-        return (true, trouble.map { "as last known; \($0)" } ?? "up to date")
+        return (true, trouble.map { "using the last known state; \($0)" } ?? "up to date")
     }
 
-    /// What all objects add now, for a check.
+    /// Lists and translates all objects once, for a configuration check.
     package func look(for file: Configuration) async -> SourceState {
         do throws(APIFailure) {
             for watch in watches { _ = try await watch.list(from: server) }
@@ -98,9 +108,9 @@ package final class IngressController: Sendable {
         return state
     }
 
-    /// Works until it is cancelled.
+    /// Runs the controller until the task is cancelled.
     package func run(for node: Node) async {
-        // Requests to the server end by their timeouts alone, for which the node's end does not wait.
+        // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
         let requests = watches.map { watch in Task { await watch.follow(self.server) } } + [Task { await report(node) }]
         defer { for task in requests { task.cancel() } }
         await withTaskGroup(of: Void.self) { group in
@@ -110,7 +120,7 @@ package final class IngressController: Sendable {
         }
     }
 
-    /// False when the task is cancelled.
+    /// Sleeps, and returns false if the task is cancelled.
     private static func pause(_ time: Duration) async -> Bool { (try? await Task.sleep(for: time)) != nil }
 
     // MARK: Routes
@@ -132,7 +142,7 @@ package final class IngressController: Sendable {
             let outcome = translator.translate(store.objects, after: changes, for: listeners)
             var added = outcome.state
             added.trouble = trouble
-            // New pools find their backends there, and old ones keep theirs until they are gone.
+            // Supply backends before new pools appear. Old pools keep theirs until they are removed.
             need(outcome.ports, node)
             if added == applied?.state ? true : await node.apply(added) {
                 let isFirst = state.withLock { state in
@@ -149,16 +159,18 @@ package final class IngressController: Sendable {
     }
 
     private var trouble: String? {
-        if let trouble = store.trouble { return "the API server \(trouble); all stays as it was last known" }
+        if let trouble = store.trouble { return "the API server \(trouble); using the last known state" }
         if let (text, until) = state.withLock({ $0.writeTrouble }), until > .now {
             return "the API server \(text); statuses or events are not written"
         }
-        // A cluster without Gateway API is usual, and missing rights are a mistake.
+        // A cluster without Gateway API is normal, but missing RBAC permissions are an error.
         let forbidden = store.refusals.filter { $0.value.status == 403 }.min { $0.key < $1.key }
         return forbidden.map { "the API server \($0.value.text); Gateways are not kept up to date" }
     }
 
-    /// Whether the server tells all objects of Gateway API: without some, statuses would be wrong and Services deleted.
+    /// Whether all Gateway API kinds are in sync.
+    ///
+    /// With partial data, statuses would be wrong and Services deleted.
     private var knowsGateways: Bool {
         // Releases of Gateway API before 1.1 have no GRPCRoute.
         source.gateways != nil && store.isLive(kinds)
@@ -167,7 +179,7 @@ package final class IngressController: Sendable {
 
     // MARK: Backends
 
-    /// Supplies the lists of ports that are new.
+    /// Supplies the backend lists of newly used ports.
     private func need(_ ports: ShardedTable<Translation.PortUse>, _ node: Node) {
         state.withLock { state in
             var lists: [String: [ListedBackend]?] = [:]
@@ -187,7 +199,7 @@ package final class IngressController: Sendable {
         }
     }
 
-    /// Takes back the lists of ports that no pool in force needs.
+    /// Removes the backend lists that no active pool needs.
     private func forgetUnneeded(_ node: Node) {
         state.withLock { state in
             var lists: [String: [ListedBackend]?] = [:]
@@ -203,7 +215,7 @@ package final class IngressController: Sendable {
         }
     }
 
-    /// Supplies the lists of the Services whose endpoints have changed; it costs nothing for all others.
+    /// Supplies backend lists for only the Services whose endpoints changed.
     private func supplyChanges(to node: Node) {
         // Under the lock, so that no older list overtakes a newer one.
         state.withLock { state in
@@ -225,7 +237,7 @@ package final class IngressController: Sendable {
             else { continue }
             let due = reporter.due(served: Array(served), writes: writes, faults: node.faults(), in: store.objects)
             guard !due.isEmpty else { continue }
-            // Of the members that hear from the server, the first by name writes; two writers in a split do no harm.
+            // The in-sync member with the lowest name writes. Two writers during a partition are harmless.
             guard await !members(node).contains(where: { $0.value == .live && $0.key < node.name }) else {
                 _ = await Self.pause(.seconds(4))
                 continue
@@ -242,17 +254,19 @@ package final class IngressController: Sendable {
 // MARK: Members
 
 extension IngressController {
-    /// How well a member knows the objects.
+    /// How current a member's objects are.
     private enum Knowledge: UInt8 {
-        /// As they were when it last heard of them.
+        /// The member has only its last known state.
         case old = 1
         case live = 2
     }
 
-    /// How questions to members begin; the kind and the last key that is known follow, or nothing.
+    /// The prefix of queries to members, optionally followed by a kind and the last key received.
     private static let question = "kubernetes 1"
 
-    /// Answers a member's question; nil for other questions, and while this node knows nothing.
+    /// Responds to a member's query.
+    ///
+    /// Returns nil for unrelated queries, or before the first sync.
     package func answer(_ question: [UInt8]) -> [UInt8]? {
         guard question.starts(with: Self.question.utf8), store.knows(kinds) else { return nil }
         let words = String(decoding: question.dropFirst(Self.question.utf8.count), as: UTF8.self).split(separator: " ")
@@ -264,10 +278,10 @@ extension IngressController {
         await node.ask?(Array(Self.question.utf8), nil).compactMapValues { $0.first.flatMap(Knowledge.init) } ?? [:]
     }
 
-    /// Gets all objects from a member while the server does not tell them: at the start, and where only this node is cut off.
+    /// Copies objects from another member while the API server is unavailable, at startup or to this node alone.
     private func copyFromMembers(_ node: Node) async {
         guard let ask = node.ask else { return }
-        // A server that is silent has a few seconds at the start.
+        // Give an unresponsive API server a few seconds at startup.
         let patience = ContinuousClock.now + .seconds(3)
         while await Self.pause(store.knows(kinds) ? .seconds(10) : .milliseconds(500)) {
             let isKnown = store.knows(kinds)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Kubernetes
 
-@Suite("Annotations of ingress-nginx")
+@Suite("ingress-nginx annotations")
 struct AnnotationTests {
     private func outcome(_ annotations: [String: String], _ keys: String = "") throws -> World.Outcome {
         var world = try World(keys)
@@ -14,7 +14,7 @@ struct AnnotationTests {
         return world.join()
     }
 
-    /// For each annotation that is applied a value, with the others that it needs.
+    /// A sample value for each supported annotation, with its prerequisites.
     private static let samples: [[String: String]] = [
         ["rewrite-target": "/b?c=d", "use-regex": "true", "app-root": "/start", "server-alias": "b.test, *.c.test"],
         ["ssl-redirect": "false", "force-ssl-redirect": "true", "from-to-www-redirect": "true"],
@@ -63,14 +63,14 @@ struct AnnotationTests {
         ],
     ]
 
-    @Test("what is applied becomes keys that the configuration takes without a word", arguments: samples)
+    @Test("supported annotations produce a configuration without warnings", arguments: samples)
     func applied(_ annotations: [String: String]) throws {
         let outcome = try outcome(annotations)
         #expect(outcome.faults == [])
         #expect(outcome.whole != (try self.outcome([:]).whole))
     }
 
-    @Test("each annotation that is applied has a sample, but for those of canaries")
+    @Test("every supported annotation has a sample, except canary options")
     func allAreTried() {
         let applied = AnnotationTable.fates.filter { $0.value == .applied }.keys.filter { !$0.contains("canary-") }
         #expect(Set(applied) == Set(Self.samples.flatMap(\.keys)))
@@ -86,7 +86,7 @@ struct AnnotationTests {
     }
 
     @Test(
-        "a rule for who gets in that cannot be applied closes the routes, and says so",
+        "an unsupported access rule disables the routes and is reported",
         arguments: [
             ["whitelist-source-range": "10.0.0.0/8, office"], ["denylist-source-range": "10.0.0.0/33"],
             ["auth-type": "digest", "auth-secret": "users"], ["auth-type": "basic"],
@@ -107,16 +107,16 @@ struct AnnotationTests {
     func closing(_ annotations: [String: String]) throws {
         let outcome = try outcome(annotations)
         #expect(outcome.targets == ["503"] && outcome.whole.pools.isEmpty)
-        #expect(outcome.faults.contains { $0.contains("error") && $0.hasSuffix("routes answer 503") })
+        #expect(outcome.faults.contains { $0.contains("error") && $0.hasSuffix("routes return 503") })
     }
 
     @Test(
-        "what has no effect is named, and the rest is served",
+        "ignored annotations are reported and the rest is served",
         arguments: [
-            ("rate-limit", "10", "nobody is limited"), ("proxy-read-timeout", "60s", "without a unit"),
+            ("rate-limit", "10", "no limit applies"), ("proxy-read-timeout", "60s", "without a unit"),
             ("proxy-body-size", "8 MB", "a size such as 8m"), ("custom-http-errors", "302", "400 to 599"),
             ("enable-access-log", "false", "has no effect"), ("enable-access-log", "true", nil),
-            ("mirror-request-body", "off", "has no effect"), ("global-rate-limit", "10", "limits nobody"),
+            ("mirror-request-body", "off", "has no effect"), ("global-rate-limit", "10", "global-rate-limit-window"),
             ("ssl-redirect", "no", nil), ("enable-modsecurity", "false", nil), ("proxy-buffer-size", "8k", nil),
             ("configuration-snippet", "add_header X-A '${map:a}';", "no effect with add_header"),
             ("mirror-target", "http://copy.other.svc$request_uri", "is ignored"),
@@ -131,7 +131,7 @@ struct AnnotationTests {
         )
     }
 
-    @Test("with satisfy: any an allowed address needs no password, and a denied one gets in by neither")
+    @Test("with satisfy: any, allowed addresses skip authentication and denied ones stay denied")
     func either() throws {
         let outcome = try outcome(Self.samples[6])
         #expect(outcome.targets == ["403", "web.80@a.shop", "web.80@a.shop"])
@@ -140,7 +140,7 @@ struct AnnotationTests {
         #expect(Set(outcome.routes.dropFirst().map(\.countedAs)) == ["ingress shop/a"])
     }
 
-    @Test("the operator may let a service of another namespace, or another host, say who gets in")
+    @Test("external_hosts permits auth services in other namespaces or outside the cluster")
     func externalHosts() throws {
         let keys = ", external_hosts: ['*.login.svc', login.test]"
         #expect(try outcome(["auth-url": "http://a.login.svc:81/"], keys).ports == ["shop/web:80", "login/a:81"])
@@ -148,19 +148,19 @@ struct AnnotationTests {
             case .service(let service) = try outcome(["auth-url": "https://login.test/a"], keys).routes[0]
                 .authentication
         else {
-            Issue.record("no service is asked")
+            Issue.record("no auth service is configured")
             return
         }
         #expect(service.host == "login.test" && service.path == "/a")
     }
 
-    @Test("a wildcard for an external domain opens no Service", arguments: ["auth-url", "mirror-target"])
+    @Test("a wildcard for an external domain exposes no Service", arguments: ["auth-url", "mirror-target"])
     func externalWildcard(annotation: String) throws {
         let url = "http://db.other.svc.example.com" + (annotation == "auth-url" ? "/" : "$request_uri")
         #expect(try outcome([annotation: url], ", external_hosts: ['*.example.com']").ports == ["shop/web:80"])
     }
 
-    @Test("no value of any annotation ends the process, or opens a route that asks for a password")
+    @Test("no annotation value causes a crash or bypasses authentication")
     func anyValues() throws {
         let names = AnnotationTable.fates.keys.sorted().filter {
             !["auth-type", "auth-secret", "satisfy"].contains($0)
@@ -179,7 +179,7 @@ struct AnnotationTests {
         }
     }
 
-    @Test("backends are verified by the authority of a Secret, and shown its certificate")
+    @Test("proxy-ssl-secret provides the backend CA and client certificate")
     func backendTrust() throws {
         let outcome = try outcome(Self.samples[9])
         let tls = try #require(outcome.whole.pools.first?.tls)

@@ -4,8 +4,8 @@ import Testing
 
 @testable import Kubernetes
 
-/// A node that follows changes one by one has what one has that reads all objects at once, and does little for each.
-@Suite("Changes of objects") struct ChangeTests {
+/// Incremental translation matches a full translation and does little work per change.
+@Suite("Incremental translation") struct ChangeTests {
     private static let hosts = ["a.test", "b.test", "www.a.test", "x.a.test", "*.a.test", "*.test", "c.example", ""]
     private static let annotations: [[String: String]] = [
         [:], [:], ["canary": "true", "canary-weight": "10"], ["use-regex": "true"], ["server-alias": "b.test"],
@@ -36,7 +36,7 @@ import Testing
         }
     }
 
-    /// All that a node works by, with the names of pools in place of their indices.
+    /// Describes the effective configuration, with pool names instead of indices.
     private static func description(of outcome: World.Outcome) -> [String] {
         let pools = outcome.whole.pools
         let routes = outcome.whole.listeners.flatMap(\.allRoutes).map { route in
@@ -55,7 +55,7 @@ import Testing
             + (tls?.supplied.map { "\($0)" } ?? []) + (tls?.automatic ?? [])
     }
 
-    @Test("the result is that of a fresh start", arguments: [false, true])
+    @Test("incremental updates match a fresh translation", arguments: [false, true])
     func same(hasExclusiveHosts: Bool) throws {
         func fresh() throws -> World {
             try World(
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test("a change makes nothing again that belongs to other hosts or paths", arguments: [false, true])
+    @Test("a change does not rebuild other hosts or paths", arguments: [false, true])
     func little(hasOneHost: Bool) throws {
         var world = try World()
         func put(_ name: String, _ annotations: [String: String] = [:]) throws {
@@ -83,7 +83,7 @@ import Testing
         }
         for number in 0..<600 { try put("a\(number)") }
         var before = world.join().whole
-        /// How many groups of routes were made again, and how many pools differ.
+        /// The number of rebuilt route groups and changed pools.
         func renewed() -> [Int] {
             let after = world.join().whole
             defer { before = after }
@@ -101,7 +101,7 @@ import Testing
         #expect(renewed() == [2, 1])
     }
 
-    @Test("a change concerns the others of its host only where it changes what they know of it")
+    @Test("a change affects other Ingresses on the host only if the host's state changes")
     func concerned() throws {
         var world = try World()
         for number in 0..<20 { try world.ingress("shop/a\(number)", path: "/a\(number)") }
@@ -125,7 +125,7 @@ import Testing
         #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 23)
     }
 
-    @Test("hundreds of routes of one host have the order and the owners of a few, however they came")
+    @Test("hundreds of routes on one host keep their order and owners across updates")
     func oneHost() throws {
         var (world, random) = (try World(), FastGenerator(seed: 44))
         var paths: [String: String] = [:]

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Kubernetes
 
-@Suite("Routes of Gateways")
+@Suite("Gateway API routes")
 struct GatewayRouteTests {
     private var world: World
 
@@ -19,7 +19,7 @@ struct GatewayRouteTests {
         return try #require(try world.settle().gatewayRoutes.first)
     }
 
-    @Test("rules of all routes have one order: host, path, method, fields, parameters, age")
+    @Test("orders rules across routes by host, path, method, headers, query and age")
     mutating func order() throws {
         let field = #"[{"name": "a", "value": "1"}]"#
         let matches = [
@@ -41,7 +41,7 @@ struct GatewayRouteTests {
         #expect(outcome.faults == [] && outcome.ports == ["shop/web:80"])
     }
 
-    @Test("a route of a wider listener gets no request of a narrower one")
+    @Test("a broader listener's route gets no requests for a more specific listener")
     mutating func isolation() throws {
         try world.gateway(
             "shop/gate",
@@ -61,7 +61,7 @@ struct GatewayRouteTests {
     }
 
     @Test(
-        "a listener takes the routes of the namespaces and kinds that it names",
+        "a listener accepts only the allowed namespaces and kinds",
         arguments: [
             ("", false), (#""namespaces": {"from": "All"}"#, true),
             (#""namespaces": {"from": "All"}, "kinds": [{"kind": "GRPCRoute"}]"#, false),
@@ -82,7 +82,7 @@ struct GatewayRouteTests {
         #expect(world.objects.gateways["shop/gate"]?.status?.listeners?.first?.attachedRoutes == (isTaken ? 1 : 0))
     }
 
-    @Test("a route is told why no listener takes it")
+    @Test("a route's status explains why no listener accepts it")
     mutating func notTaken() throws {
         try world.gateway("shop/gate", #"\#(World.http.dropLast()), "hostname": "*.a.test"}"#)
         try world.route("shop/port", parent: #", "port": 81"#)
@@ -97,7 +97,7 @@ struct GatewayRouteTests {
     }
 
     @Test(
-        "a Service of another namespace needs a grant for this kind, this namespace and its name",
+        "a cross-namespace Service needs a matching ReferenceGrant",
         arguments: [
             ("HTTPRoute", "shop", #""kind": "Service""#, true),
             ("HTTPRoute", "shop", #""kind": "Service", "name": "web""#, true),
@@ -124,7 +124,7 @@ struct GatewayRouteTests {
     }
 
     @Test(
-        "a backend that cannot be used has its share answered 500",
+        "an invalid backend's share of requests gets 500",
         arguments: [
             (#""ports": [{"port": 81}]"#, "BackendNotFound"),
             (#""type": "ExternalName", "externalName": "a.test""#, "InvalidKind"),
@@ -145,7 +145,7 @@ struct GatewayRouteTests {
     }
 
     @Test(
-        "a rule that cannot be applied answers 500, and the others serve",
+        "an invalid rule returns 500 while the others are served",
         arguments: [
             #""filters": [{"type": "ExternalAuth"}]"#, #""timeouts": {"request": "soon"}"#,
             #""filters": [{"type": "URLRewrite", "urlRewrite": {"path": {"replaceFullPath": "/${header:x}"}}}]"#,
@@ -167,7 +167,7 @@ struct GatewayRouteTests {
         #expect(world.routeFlaws("shop/b") == ["Accepted=False:UnsupportedValue"])
     }
 
-    @Test("the filters of a rule come before those that all its backends have")
+    @Test("rule filters run before shared backend filters")
     mutating func backendFilters() throws {
         func filter(_ changes: String) -> String {
             #""filters": [{"type": "RequestHeaderModifier", "requestHeaderModifier": {\#(changes)}}]"#
@@ -187,7 +187,7 @@ struct GatewayRouteTests {
     }
 
     @Test(
-        "a redirect has the port of its scheme, or without one the listener's",
+        "a redirect defaults to its scheme's port, or else the listener's",
         arguments: [("", nil, 80), (#""scheme": "https""#, "https", 443), (#""scheme": "http", "port": 81"#, nil, 81)]
     )
     mutating func redirects(keys: String, scheme: String?, port: Int) throws {
@@ -201,7 +201,7 @@ struct GatewayRouteTests {
         #expect(redirect.scheme == scheme && redirect.port == port && redirect.status == 302)
     }
 
-    @Test("timeouts, a mirror and CORS become the route's; what has no effect is told")
+    @Test("translates timeouts, mirrors and CORS, and reports ignored settings")
     mutating func others() throws {
         let copy = #"{"backendRef": {"name": "api", "port": 80}, "fraction": {"numerator": 2, "denominator": 3}}"#
         let mirror = #"{"type": "RequestMirror", "requestMirror": \#(copy)}"#
@@ -217,7 +217,7 @@ struct GatewayRouteTests {
         #expect(world.join().faults.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
     }
 
-    @Test("calls of gRPC match by service before method and go by HTTP/2, also as a member passes the route on")
+    @Test("gRPC routes match by service before method and use HTTP/2, also when copied from a member")
     mutating func calls() throws {
         let methods = ["", #""method": "Get""#, #""service": "a.B""#, #""service": "a.B", "method": "Get""#]
         let rules = methods.map { #"{"matches": [{\#($0.isEmpty ? "" : #""method": {\#($0)}"#)}], \#(World.toWeb)}"# }

@@ -16,7 +16,7 @@ struct GatewayTests {
         }
     }
 
-    @Test("each gets a Service like the nodes' own, and a listener where that leads")
+    @Test("each Gateway gets a Service from the template and a listener on its target port")
     func ownPorts() throws {
         var world = try World.withGateways()
         try world.gateway()
@@ -41,7 +41,7 @@ struct GatewayTests {
         #expect(routes == [1, 0])
     }
 
-    @Test("of two Services with one port of the nodes the older keeps it, and the other gets a new one")
+    @Test("the older Service wins a target port conflict and the other gets a new port")
     func portGivenTwice() throws {
         var world = try World.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
@@ -56,7 +56,7 @@ struct GatewayTests {
         #expect(Self.services(of: world)[1].spec.ports == services[0].spec.ports)
     }
 
-    @Test("a Gateway for which no port is left says so, and takes none from the others")
+    @Test("reports port exhaustion without affecting other Gateways")
     func noPortLeft() throws {
         var world = try World.withGateways()
         let listeners = (1...50).map { #"{"name": "p\#($0)", "port": \#($0), "protocol": "HTTP"}"# }.joined(
@@ -68,7 +68,7 @@ struct GatewayTests {
         #expect(world.gatewayFlaws == ["Programmed=False:NoResources", "Programmed=False:Pending"])
     }
 
-    @Test("the Service stays while the class is missing, and goes with the Gateway or when another controller has that")
+    @Test("the Service survives a missing class, but not Gateway deletion or a controller change")
     func serviceLife() throws {
         var world = try World.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
@@ -84,7 +84,7 @@ struct GatewayTests {
     }
 
     @Test(
-        "what Apus cannot do for a Gateway keeps it closed",
+        "rejects a Gateway with unsupported settings",
         arguments: [
             (#""addresses": [{"value": "192.0.2.7"}]"#, "UnsupportedAddress"),
             (#""infrastructure": {"parametersRef": {"name": "a"}}"#, "InvalidParameters"),
@@ -99,7 +99,7 @@ struct GatewayTests {
         #expect(world.gatewayFlaws[0] == reason.map { "Accepted=False:\($0) Programmed=False:Invalid" } ?? "")
     }
 
-    @Test("a wrong listener leaves out only itself")
+    @Test("an invalid listener does not affect the others")
     func listeners() throws {
         var world = try World.withGateways()
         try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
@@ -123,7 +123,7 @@ struct GatewayTests {
         #expect(world.gatewayFlaws == ["Accepted=True:ListenersNotValid"] + all.map(\.1))
     }
 
-    @Test("a Gateway that asks clients for certificates does not let them in without")
+    @Test("a Gateway that requires client certificates is not served without them")
     func clientCertificates() throws {
         var world = try World.withGateways()
         try world.secret("shop/good", ["tls.crt": "c", "tls.key": "k"])
@@ -136,7 +136,7 @@ struct GatewayTests {
         #expect(world.gatewayFlaws[0] == "Accepted=False:ListenersNotValid Programmed=False:Invalid")
     }
 
-    @Test("its listener shows its own certificates alone, and believes the proxies that the ConfigMap names")
+    @Test("a Gateway listener serves only its certificates and trusts the ConfigMap's proxies")
     func model() throws {
         var world = try World.withGateways(", default_certificate: shop/all")
         for name in ["one", "two", "all"] { try world.secret("shop/\(name)", ["tls.crt": name, "tls.key": "k"]) }
@@ -153,7 +153,7 @@ struct GatewayTests {
         #expect(listener.acceptProxy.count == 2 && outcome.whole.listeners[1].tls?.supplied.count == 1)
     }
 
-    @Test("a status has the generation that was translated, keeps its times, and leaves what others have written")
+    @Test("a status has the observed generation and keeps transition times and other controllers' entries")
     func statuses() throws {
         var world = try World.withGateways()
         try world.gateway()
@@ -176,7 +176,7 @@ struct GatewayTests {
         #expect(world.objects.httpRoutes["shop/a"]?.status?.parents == [foreign])
     }
 
-    @Test("a kind that the server refuses counts as known, and its objects stay", arguments: [403, 404])
+    @Test("an unavailable optional kind counts as synced and keeps its objects", arguments: [403, 404])
     func refusedKind(status: Int) async throws {
         var world = try World.withGateways()
         try world.gateway()

@@ -7,7 +7,7 @@ import Testing
 struct HostTests {
     private static let secured = #""ingressClassName": "nginx", "tls": [{"secretName": "tls"}]"#
 
-    @Test("a class is served by its controller, and by its name only where it has no object")
+    @Test("matches a class by controller, or by name if there is no IngressClass")
     func classes() throws {
         var world = try World()
         for name in ["nginx", "public", "inner"] {
@@ -20,7 +20,7 @@ struct HostTests {
         #expect(world.join().targets == ["web.80@public.shop"])
     }
 
-    @Test("only namespaces that the selector finds are served")
+    @Test("serves only namespaces that match the selector")
     func namespaces() throws {
         var world = try World(", namespace_selector: a=b")
         try world.ingress("shop/a")
@@ -29,7 +29,7 @@ struct HostTests {
         #expect(world.join().targets == ["web.80@a.shop"])
     }
 
-    @Test("the older one has a path, also where one has it as an expression; the younger one gets it later")
+    @Test("the older Ingress owns a path, even against a regex, until the newer one inherits it")
     func older() throws {
         var world = try World()
         try world.ingress("shop/z", path: "/a")
@@ -55,7 +55,7 @@ struct HostTests {
         #expect(outcome.faults.count { $0.contains("belongs to the namespace shop") } == 2)
     }
 
-    @Test("a restriction of a whole host closes the other Ingresses of that host, unless a stranger has written it")
+    @Test("an unsupported host-wide restriction disables the host only if its owner set it")
     func closedHost() throws {
         var world = try World()
         try world.ingress("shop/a")
@@ -92,7 +92,7 @@ struct HostTests {
         #expect(world.join().whole.listeners[1].tls?.automatic == ["lacks.test"])
     }
 
-    @Test("a canary gets requests by header, cookie and weight, in this order, behind the rules of its Ingress")
+    @Test("routes to a canary by header, cookie, then weight, after the primary's access rules")
     func canary() throws {
         var world = try World()
         try world.ingress("shop/a", ["whitelist-source-range": "10.0.0.0/8", "affinity": "cookie"])
@@ -110,7 +110,7 @@ struct HostTests {
         #expect(outcome.faults.map { $0.prefix { $0 != ":" } } == ["ingress other/next"])
     }
 
-    @Test("a wrong canary is left out alone")
+    @Test("an invalid canary does not affect the primary")
     func wrongCanary() throws {
         var world = try World()
         try world.ingress("shop/a")
@@ -120,7 +120,7 @@ struct HostTests {
         #expect(outcome.faults.count == 1 && outcome.faults[0].hasPrefix("ingress shop/next: error: canary: gets no"))
     }
 
-    @Test("auth-url may name a host that an Ingress of the same namespace has, whoever else has a longer path there")
+    @Test("auth-url resolves within the namespace, even if another namespace has a longer path")
     func ownHost() throws {
         var world = try World()
         try world.ingress("shop/a", ["auth-url": "https://$host/oauth2/auth"])
@@ -131,7 +131,7 @@ struct HostTests {
         #expect(pool?.sources.map(\.kind) == [.supplied("shop/web:80")])
     }
 
-    @Test("the ConfigMap names the proxies in front, and a key that cannot keep clients out closes all")
+    @Test("the ConfigMap sets trusted proxies, and an unsupported restriction disables all routes")
     func configMap() throws {
         var world = try World()
         try world.ingress("shop/a")
@@ -144,7 +144,7 @@ struct HostTests {
         #expect(world.join().targets == ["503"])
     }
 
-    @Test("long names of Ingresses that begin alike give pools of different names")
+    @Test("long Ingress names with a common prefix get distinct pool names")
     func longNames() throws {
         var world = try World()
         let name = String(repeating: "n", count: 250)

@@ -5,11 +5,11 @@ import Testing
 
 @testable import Kubernetes
 
-@Suite("Objects of an API server")
+@Suite("Kubernetes objects")
 struct ObjectTests {
     private static let label = #", "labels": {"kubernetes.io/service-name": "web"}"#
 
-    @Test("endpoints become backends once each: ready ones, and those that terminate and serve as backups")
+    @Test("ready endpoints become backends, and terminating ones that still serve become backups")
     func endpoints() throws {
         var world = try World()
         let ports = #"[{"name": "dns", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80}]"#
@@ -36,7 +36,7 @@ struct ObjectTests {
         #expect(backends.map(\.backup) == [nil, 1, nil] && backends.map(\.zone) == ["a", nil, "b"])
     }
 
-    @Test("endpoints and statuses change without a translation")
+    @Test("endpoint and status changes need no retranslation")
     func cheapChanges() throws {
         var world = try World()
         try world.ingress("shop/a")
@@ -48,7 +48,7 @@ struct ObjectTests {
         #expect(world.objects.changes.isEmpty && world.objects.changedServices == ["shop/web"])
     }
 
-    @Test("of a Secret only certificates and hashes of passwords are kept")
+    @Test("keeps only certificates and password hashes from a Secret")
     func secrets() throws {
         var world = try World()
         try world.secret("shop/a", ["tls.key": "k", "alice": "$2y$05$x", "database": "password"])
@@ -59,7 +59,7 @@ struct ObjectTests {
         #"{"metadata": {"name": "\#(name)", "resourceVersion": "\#(version)"}, "spec": {}}"#
     }
 
-    @Test("a watch goes on from the last version, in whatever pieces that came, and lists anew where that is forgotten")
+    @Test("a watch parses any chunking, resumes from the last version and relists when it expires")
     func watch() async throws {
         let answers = [
             #"{"metadata": {"continue": "a/b"}, "items": [\#(Self.object("a", version: 1)), {"metadata": 1}]}"#,
@@ -95,7 +95,7 @@ struct ObjectTests {
         #expect(seen == wanted)
     }
 
-    @Test("a member passes all objects on, page by page; they do not replace what the server tells")
+    @Test("copies objects from a member in pages, without overriding the API server")
     func members() async throws {
         var world = try World()
         for number in 0..<300 { try world.secret("shop/s\(number)", ["tls.crt": String(repeating: "c", count: 2_000)]) }
@@ -111,7 +111,7 @@ struct ObjectTests {
         #expect(one.objects.secrets.count == 300)
     }
 
-    @Test("manifests are read as people keep them: several in a file, in lists, of other kinds and old versions")
+    @Test("reads multi-document manifests with lists, other kinds and old versions")
     func manifests() {
         let rules = "rules: [{host: a.test, http: {paths: [{backend: {service: {name: w, port: {number: 80}}}}]}}]"
         let head = "apiVersion: networking.k8s.io/v1, kind: Ingress"

@@ -4,12 +4,12 @@ import Testing
 
 @testable import Kubernetes
 
-/// Objects of Gateway API, and an API server's part in what a node writes.
+/// Gateway API fixtures, and a simulation of the API server's handling of writes.
 extension World {
     static let http = #"{"name": "http", "port": 80, "protocol": "HTTP"}"#
     static let toWeb = #""backendRefs": [{"name": "web", "port": 80}]"#
 
-    /// With the class `apus`, the nodes' own Service, and the Services `web` and `api` in the namespace `shop`.
+    /// A cluster with the class `apus`, the template Service, and the Services `shop/web` and `shop/api`.
     static func withGateways(_ keys: String = "") throws -> Self {
         var world = try Self(", gateways: {service: apus/apus, annotations: {private: 'yes'}}\(keys)")
         try world.object(GatewayClass.self, "apus", #""controllerName": "apus/gateway""#)
@@ -21,7 +21,9 @@ extension World {
         return world
     }
 
-    /// Adds an object that is younger than all before it; `spec`: JSON without its braces.
+    /// Adds an object that is newer than all others.
+    ///
+    /// `spec` is JSON without the outer braces.
     mutating func object<Kind: GatewayKind>(_ kind: Kind.Type, _ key: String, _ spec: String, generation: Int = 1)
         throws
     {
@@ -37,7 +39,9 @@ extension World {
         try object(Gateway.self, key, #""gatewayClassName": "apus", "listeners": [\#(listeners)]\#(more)"#)
     }
 
-    /// Adds an HTTPRoute; `parent`: More fields of its reference to `shop/gate`, each behind a comma.
+    /// Adds an HTTPRoute.
+    ///
+    /// `parent` has extra fields for its reference to `shop/gate`, each preceded by a comma.
     mutating func route(_ key: String, _ rules: String = "{\(toWeb)}", hosts: [String] = [], parent: String = "") throws
     {
         try object(HTTPRoute.self, key, Self.routeSpec(rules, hosts: hosts, parent: parent))
@@ -47,14 +51,14 @@ extension World {
         #""parentRefs": [{"name": "gate", "namespace": "shop"\#(parent)}], "hostnames": \#(hosts), "rules": [\#(rules)]"#
     }
 
-    /// The requests that are due, each carried out.
+    /// Applies the pending API writes and returns them.
     mutating func write(at time: String = "now") throws -> [String] {
         let reports = join().writes.compactMap { $0.report(in: objects, at: time) }
         for report in reports { try carryOut(report) }
         return reports.map { "\($0.method) \($0.path.split(separator: "/").suffix(2).joined(separator: "/"))" }
     }
 
-    /// Writes until the Services are there, have addresses, and all statuses say so.
+    /// Applies writes until the Services have addresses and all statuses are current.
     @discardableResult mutating func settle() throws -> Outcome {
         _ = try write()
         for (key, service) in objects.services where service.metadata.labels != nil {
@@ -88,7 +92,7 @@ extension World {
         try patch(GRPCRoute.self)
     }
 
-    /// Those of `shop/gate`, then those of each listener.
+    /// The failed conditions of `shop/gate`, then those of each listener.
     var gatewayFlaws: [String] {
         let status = objects.gateways["shop/gate"]?.status
         return [status?.conditions.flaws ?? "no status"]
@@ -101,7 +105,7 @@ extension World {
 }
 
 extension [StatusCondition]? {
-    /// The conditions that have another reason than when all is well, as `TYPE=STATUS:REASON`.
+    /// The conditions with an abnormal reason, as `TYPE=STATUS:REASON`.
     var flaws: String {
         (self ?? []).filter { $0.reason != $0.type && $0.reason != "NoConflicts" }
             .map { "\($0.type)=\($0.status):\($0.reason)" }.joined(separator: " ")
@@ -112,9 +116,9 @@ extension World.Outcome {
     /// The listeners of Gateways.
     var opened: [Listener] { Array(whole.listeners.dropFirst(2)) }
 
-    /// Those of the first of them.
+    /// The routes of the first Gateway listener.
     var gatewayRoutes: [Route] { opened.first?.allRoutes ?? [] }
 
-    /// Where each of these leads, without the scope of a pool.
+    /// The target of each Gateway route, without the pool's scope.
     var gatewayTargets: [String] { targets(of: gatewayRoutes).map { String($0.prefix { $0 != "@" }) } }
 }

@@ -5,14 +5,16 @@ import Testing
 
 @testable import Kubernetes
 
-/// Objects of an API server, and the configuration that a node makes of them.
+/// Simulated Kubernetes objects and the configuration that a node derives from them.
 struct World {
     var objects = KnownObjects()
     private let file: Configuration
     private var translator: ObjectTranslator
     private var merger = PartMerger()
 
-    /// `keys`: More keys of the section `kubernetes`, each behind a comma.
+    /// Creates a fixture.
+    ///
+    /// `keys` has extra `kubernetes` settings, each preceded by a comma.
     init(_ keys: String = "", tls: String = "{}", top: String = "") throws {
         let yaml = """
             listeners: {http: {address: "0.0.0.0:80"}, https: {address: "0.0.0.0:443", tls: \(tls)}}
@@ -29,7 +31,9 @@ struct World {
 
     var source: KubernetesSource { get throws { try #require(file.kubernetes) } }
 
-    /// Adds an object; `fields`: JSON of all but its metadata.
+    /// Adds an object.
+    ///
+    /// `fields` is its JSON without the metadata.
     mutating func add<Object: APIObject>(_ type: Object.Type, _ key: String, _ fields: String, metadata: String = "")
         throws
     {
@@ -72,10 +76,10 @@ struct World {
         var ports: Set<String>
         var writes: [any PendingWrite]
 
-        /// Those of the listener with TLS, which has no redirects to itself.
+        /// The routes of the TLS listener, which has no HTTPS redirects.
         var routes: [Route] { whole.listeners[1].allRoutes }
 
-        /// Where each leads: to a pool by its name, or to a status.
+        /// The pool name or response status of each route.
         var targets: [String] { targets(of: routes) }
 
         func targets(of routes: [Route]) -> [String] {

@@ -1,4 +1,4 @@
-/// The host of a Gateway's listener or of a route: a name, `*.` and a domain, or none, which stands for all.
+/// The hostname of a Gateway listener or route: exact, wildcard, or empty to match all hosts.
 struct GatewayHost: Hashable, Comparable, Sendable {
     /// Empty for all hosts.
     let text: String
@@ -7,12 +7,12 @@ struct GatewayHost: Hashable, Comparable, Sendable {
 
     var isAll: Bool { text.isEmpty }
 
-    /// Whether all that another one stands for is among its names.
+    /// Whether this hostname matches every host that `other` matches.
     func covers(_ other: Self) -> Bool {
         isAll || self == other || text.hasPrefix("*.") && other.text.hasSuffix(text.dropFirst())
     }
 
-    /// The names that both stand for; nil where there are none.
+    /// The hosts that both match, or nil if they do not overlap.
     func common(with other: Self) -> Self? { covers(other) ? other : other.covers(self) ? self : nil }
 
     static func < (one: Self, other: Self) -> Bool { one.text < other.text }

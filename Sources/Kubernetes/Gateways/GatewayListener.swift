@@ -1,31 +1,31 @@
 import ApusConfiguration
 
-/// A listener of a Gateway, and what keeps it from serving.
+/// A Gateway listener and its validation errors.
 struct GatewayListener {
     private static let routeKinds = [HTTPRoute.name, GRPCRoute.name]
 
     let spec: Gateway.Listener
     let host: GatewayHost
-    /// The listener of the file whose settings it gets; nil for a protocol that is not served.
+    /// The configured listener whose settings are copied, or nil for an unsupported protocol.
     let model: String?
-    /// The kinds of routes that it takes.
+    /// The route kinds that the listener accepts.
     private(set) var kinds: [String] = []
     private(set) var certificates: [SuppliedCertificate] = []
-    /// Why it is not accepted.
+    /// The reason why the listener is not accepted, if any.
     private var refusal: GatewayFlaw?
     private var conflict: GatewayFlaw?
     private var wrongKind: GatewayFlaw?
     private var wrongCertificate: GatewayFlaw?
-    /// The origins of its routes.
+    /// The origins of the attached routes.
     var attached: Set<String> = []
 
-    /// Checks a listener by itself and against the others of its Gateway.
+    /// Validates a listener and checks for conflicts within its Gateway.
     ///
     /// - Parameters:
-    ///   - spec: What the Gateway says of it.
-    ///   - gateway: That Gateway.
-    ///   - models: The listeners of the file that Ingresses get.
-    ///   - certificate: Gives what a reference names.
+    ///   - spec: The listener's spec.
+    ///   - gateway: The Gateway's spec.
+    ///   - templates: The configured listeners that serve Ingresses.
+    ///   - certificate: Resolves a certificate reference.
     init(
         _ spec: Gateway.Listener,
         of gateway: Gateway.Spec,
@@ -48,15 +48,15 @@ struct GatewayListener {
         }
         refusal = conflict
         if !host.isAll, !Names.isDomain(String(host.text.trimmingPrefix("*."))) {
-            refusal = GatewayFlaw("UnsupportedValue", "its hostname is no host")
+            refusal = GatewayFlaw("UnsupportedValue", "invalid hostname")
         }
         guard spec.isSecure else { return }
         if gateway.tls?.frontend != nil || spec.tls?.frontendValidation != nil {
-            refusal = GatewayFlaw("UnsupportedValue", "Apus cannot check the certificates of a Gateway's clients")
+            refusal = GatewayFlaw("UnsupportedValue", "client certificate validation is not supported on Gateways")
         }
         do throws(GatewayFlaw) {
             for reference in spec.tls?.certificateRefs ?? [] { certificates.append(try certificate(reference)) }
-            if certificates.isEmpty { throw GatewayFlaw("InvalidCertificateRef", "it names no certificate") }
+            if certificates.isEmpty { throw GatewayFlaw("InvalidCertificateRef", "certificateRefs is empty") }
         } catch {
             wrongCertificate = error
         }
@@ -73,13 +73,13 @@ struct GatewayListener {
 
     var isAccepted: Bool { refusal == nil }
 
-    /// Whether it takes requests, once its Gateway has a port for it.
+    /// Whether the listener can serve requests once it has a port.
     var canServe: Bool { refusal == nil && wrongCertificate == nil }
 
-    /// What its author has to mend first.
+    /// The listener's first validation error, if any.
     var flaw: GatewayFlaw? { refusal ?? wrongCertificate ?? wrongKind }
 
-    /// Whether it takes a route of a kind and a namespace; `home`: That of its Gateway.
+    /// Whether `allowedRoutes` admits a route of this kind and namespace.
     func allows(_ kind: String, of namespace: String, in objects: KnownObjects, home: String) -> Bool {
         guard kinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
@@ -93,7 +93,9 @@ struct GatewayListener {
         }
     }
 
-    /// `wait`: Why its Gateway has no port for it.
+    /// The listener's status.
+    ///
+    /// `pendingReason` explains why it has no port yet.
     func status(wait: GatewayFlaw?) -> GatewayStatus.Listener {
         let unusable = (refusal ?? wrongCertificate).map { GatewayFlaw("Invalid", $0.message) }
         return GatewayStatus.Listener(

@@ -2,27 +2,27 @@ import ApusConfiguration
 import Base
 import FoundationEssentials
 
-/// Gives each Gateway a Service, whose address is the Gateway's and whose ports lead to ports of the nodes.
+/// Creates a Service per Gateway, which provides its address and forwards to ports on the Apus nodes.
 ///
-/// One member writes these Services, and all nodes read from them which port to open for which Gateway.
+/// One cluster member writes these Services. All nodes read them to learn which ports to open.
 struct GatewayServices {
-    /// The label of such a Service that names the Service which it is made like.
+    /// The label that names the template Service.
     static let modelLabel = ObjectMetadata.ownLabelPrefix + "gateways-of"
-    /// The label that changes with all that was written, of which a node reads only a part.
+    /// The label with a hash of the written Service, because nodes decode only part of it.
     private static let digestLabel = ObjectMetadata.ownLabelPrefix + "digest"
-    /// After it a request is sent again that has not had its effect.
+    /// The delay before resending a request that had no effect.
     private static let repetition = Duration.seconds(5)
 
     private let settings: GatewaySettings
     private let model: ServiceObject?
     private let namespace: String
     private let modelName: String
-    /// By name.
+    /// The Gateway Services by name.
     private var services: [String: ServiceObject] = [:]
-    /// By the name of a Service and its port, the port of the nodes.
+    /// Target ports by Service name and Service port.
     private var targets: [String: [Int: Int]] = [:]
     private var taken: Set<Int> = []
-    /// What has to be written so that the Services are as the Gateways need them.
+    /// The API writes needed to reconcile the Services.
     private(set) var changes: [IngressReporter.Report] = []
 
     init(_ settings: GatewaySettings, in objects: KnownObjects) {
@@ -32,7 +32,7 @@ struct GatewayServices {
         let own = objects.services.values.map(\.metadata).filter {
             $0.labels?[Self.modelLabel] == modelName && $0.namespace == namespace
         }
-        // Two writers may have given one port away twice: the older Service keeps it.
+        // If two writers allocated the same port, the older Service keeps it.
         for metadata in own.sorted(by: { $0.age < $1.age }) {
             services[metadata.name] = objects.services[metadata.key]
             for port in services[metadata.name]?.spec.ports ?? [] {
@@ -44,18 +44,22 @@ struct GatewayServices {
         }
     }
 
-    /// The name of a Gateway's Service; it has a hash of the UID, which no author of another Gateway can choose.
+    /// The name of a Gateway's Service.
+    ///
+    /// It includes a hash of the UID, so other Gateways cannot force a collision.
     func name(for gateway: ObjectMetadata) -> String {
         let words = "\(modelName)-\(gateway.name)".replacing(".", with: "-").prefix(46)
         return "\(words)-\(String(Mixing.hash(gateway.uid ?? gateway.key), radix: 16))"
     }
 
-    /// By the ports of a Gateway, those of the nodes that its Service leads them to now.
+    /// The current target port for each port of a Gateway.
     func ports(of gateway: ObjectMetadata) -> [Int: Int] { targets[name(for: gateway)] ?? [:] }
 
     func addresses(of gateway: ObjectMetadata) -> [String] { services[name(for: gateway)]?.addresses ?? [] }
 
-    /// Has a Gateway's Service get these ports; returns why it cannot, or does not have them and an address yet.
+    /// Reconciles a Gateway's Service with these ports.
+    ///
+    /// Returns the reason if it is not ready.
     mutating func need(_ ports: Set<Int>, for gateway: ObjectMetadata) -> GatewayFlaw? {
         guard let model, model.spec.selector != nil else {
             return GatewayFlaw("NoResources", "the Service \(settings.service) is missing or has no selector")
@@ -68,13 +72,13 @@ struct GatewayServices {
         }
         write(name, wanted, for: gateway, like: model)
         guard ports.allSatisfy({ present[$0] != nil }) else {
-            return GatewayFlaw("Pending", "the Service \(namespace)/\(name) is not written yet")
+            return GatewayFlaw("Pending", "the Service \(namespace)/\(name) is not updated yet")
         }
         guard addresses(of: gateway).isEmpty else { return nil }
         return GatewayFlaw("AddressNotAssigned", "the Service \(namespace)/\(name) has no address yet")
     }
 
-    /// Has the Services of all other Gateways deleted.
+    /// Queues the deletion of the Services of all other Gateways.
     mutating func keep(only gateways: [ObjectMetadata]) {
         for name in Set(services.keys).subtracting(gateways.map(name(for:))).sorted() {
             let path = "\(ServiceObject.path(in: namespace))/\(name)"
@@ -83,7 +87,7 @@ struct GatewayServices {
         }
     }
 
-    /// The search begins at a hash, so that a port which was just given up seldom gets another Gateway's clients.
+    /// Allocates a port, starting at a hash so that a just-released port is rarely reused for another Gateway.
     private mutating func takePort(for text: String) -> Int? {
         let all = settings.ports
         let start = Int(Mixing.hash(text) % UInt64(all.count))
@@ -121,7 +125,7 @@ struct GatewayServices {
         spec.ports = ports.sorted { $0.key < $1.key }.map {
             NamedPort(name: "port-\($0.key)", port: $0.key, protocol: "TCP", targetPort: $0.value)
         }
-        // The Service goes when Apus is removed from the cluster; an owner has to be in its namespace.
+        // The Service is garbage collected when Apus is uninstalled. An owner must be in the same namespace.
         let owner = ["apiVersion": "v1", "kind": "Service", "name": modelName, "uid": model.metadata.uid]
         var annotations = settings.annotations
         annotations[ObjectMetadata.ownLabelPrefix + "gateway"] = gateway.key

@@ -1,8 +1,8 @@
 import ApusConfiguration
 
-/// Makes parts of the configuration of Gateways and their routes, and finds the statuses of all these.
+/// Translates Gateways and their routes into configuration fragments and statuses.
 ///
-/// It remembers what each route was made of, and translates only those again of which something has changed.
+/// Routes are cached and translated again only when their inputs change.
 struct GatewayTranslator: Sendable {
     struct Outcome {
         var added = Contribution()
@@ -10,7 +10,9 @@ struct GatewayTranslator: Sendable {
         var writes: [any PendingWrite] = []
     }
 
-    /// A route as it was translated; an object, so that the tables of two translations have it in common.
+    /// A cached route translation.
+    ///
+    /// It is a class so that successive caches share it.
     private final class Translated: Sendable {
         let route: ServedRoute
         let site: RouteSite.Outcome
@@ -18,7 +20,7 @@ struct GatewayTranslator: Sendable {
         init(_ route: ServedRoute, _ site: RouteSite.Outcome) { (self.route, self.site) = (route, site) }
     }
 
-    /// What GatewayClasses tell of Apus, in the order of the alphabet.
+    /// The `supportedFeatures` of the GatewayClass status, in alphabetical order.
     private static let features = [
         "GRPCRoute", "Gateway", "GatewayHTTPListenerIsolation", "GatewayPort8080", "HTTPRoute",
         "HTTPRoute303RedirectStatusCode", "HTTPRoute307RedirectStatusCode", "HTTPRoute308RedirectStatusCode",
@@ -32,18 +34,20 @@ struct GatewayTranslator: Sendable {
     private let source: KubernetesSource
     private let settings: GatewaySettings
     private let checks: IngressController.Checks
-    /// By origin.
+    /// Cached translations by route origin.
     private var known: [String: Translated] = [:]
-    /// Whether each certificate that Gateways name can be used.
+    /// Caches whether each referenced certificate is usable.
     private var usable: [SuppliedCertificate: Bool] = [:]
 
-    /// Nil where no Gateways are served.
+    /// Returns nil if Gateway API is disabled.
     init?(_ source: KubernetesSource, checks: IngressController.Checks) {
         guard let settings = source.gateways else { return nil }
         (self.source, self.settings, self.checks) = (source, settings, checks)
     }
 
-    /// `listeners`: Those that get the routes of Ingresses.
+    /// Translates all Gateway API objects.
+    ///
+    /// `listeners` are the configured listeners that serve Ingresses.
     mutating func translate(_ objects: KnownObjects, for listeners: [IngressSite.Listener]) -> Outcome {
         var outcome = Outcome()
         let grants = GrantBook(objects)
@@ -58,7 +62,7 @@ struct GatewayTranslator: Sendable {
         var services = GatewayServices(settings, in: objects)
         let gateways = self.gateways(of: classes, in: objects, grants, models: listeners)
         for gateway in gateways { gateway.takePorts(from: &services) }
-        // A Gateway keeps its address while something is wrong with it or its class is missing.
+        // A Gateway keeps its address while it is invalid or its class is missing.
         let kept = objects.gateways.values.filter { gateway in
             classes[gateway.spec.gatewayClassName] != nil
                 || objects.gatewayClasses[gateway.spec.gatewayClassName] == nil
@@ -79,7 +83,7 @@ struct GatewayTranslator: Sendable {
 
     // MARK: Gateways
 
-    /// The oldest first.
+    /// The Gateways to serve, oldest first.
     private mutating func gateways(
         of classes: [String: GatewayObject<GatewayClass>],
         in objects: KnownObjects,
@@ -90,7 +94,7 @@ struct GatewayTranslator: Sendable {
         var usable: [SuppliedCertificate: Bool] = [:]
         func certificate(_ reference: ObjectReference, from home: String) throws(GatewayFlaw) -> SuppliedCertificate {
             guard reference.isOf(kind: "Secret") else {
-                throw GatewayFlaw("InvalidCertificateRef", "the certificate \(reference.name) is no Secret")
+                throw GatewayFlaw("InvalidCertificateRef", "the certificate \(reference.name) is not a Secret")
             }
             let key = try grants.key(of: reference, to: "Secret", from: Gateway.name, in: home)
             if let certificate = objects.secrets[key]?.certificate {
@@ -156,7 +160,7 @@ struct GatewayTranslator: Sendable {
         }
     }
 
-    /// A Gateway that a route names.
+    /// A Gateway in a route's `parentRefs`.
     private struct Parent {
         var reference: ObjectReference
         var gateway: ServedGateway
@@ -164,7 +168,9 @@ struct GatewayTranslator: Sendable {
         var refusal: GatewayFlaw?
     }
 
-    /// Gives a route its places; returns those of its parents that are served.
+    /// Attaches a route to listeners.
+    ///
+    /// Returns the parents that Apus serves.
     private static func attach(
         _ route: inout ServedRoute,
         to gateways: [String: ServedGateway],
@@ -189,7 +195,9 @@ struct GatewayTranslator: Sendable {
         return parents
     }
 
-    /// Adds what a route gives, and returns its status for each parent.
+    /// Adds a route's configuration and errors to the outcome.
+    ///
+    /// Returns its status for each parent.
     private func add(_ translated: Translated, with parents: [Parent], to outcome: inout Outcome)
         -> [RouteStatus.Parent]
     {
@@ -229,21 +237,23 @@ struct GatewayTranslator: Sendable {
 
 extension GatewayClass.Spec {
     fileprivate var refusal: GatewayFlaw? {
-        parametersRef.map { _ in GatewayFlaw("InvalidParameters", "Apus has no parameters for a GatewayClass") }
+        parametersRef.map { _ in GatewayFlaw("InvalidParameters", "parametersRef is not supported on a GatewayClass") }
     }
 }
 
 extension Gateway.Spec {
-    /// Why a Gateway is not accepted; without its annotations, one that is meant for a private network would be public.
+    /// The reason to reject the Gateway, if any.
+    ///
+    /// Ignoring its annotations could make an internal Gateway public.
     fileprivate func refusal(by settings: GatewaySettings) -> GatewayFlaw? {
         guard infrastructure?.parametersRef == nil else {
-            return GatewayFlaw("InvalidParameters", "Apus has no parameters for a Gateway")
+            return GatewayFlaw("InvalidParameters", "parametersRef is not supported on a Gateway")
         }
         let foreign = (infrastructure?.annotations ?? [:]).filter { settings.annotations[$0.key] != $0.value }
         if let name = foreign.keys.min() {
             return GatewayFlaw(
                 "Invalid",
-                "the operator of Apus has not given the Services of Gateways the annotation \(name)"
+                "the annotation \(name) is not configured for Gateway Services in Apus"
             )
         }
         guard addresses?.contains(where: { $0.value?.isEmpty == false }) == true else { return nil }

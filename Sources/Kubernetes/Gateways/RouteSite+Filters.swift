@@ -1,13 +1,13 @@
 import ApusConfiguration
 
-/// What a rule does with its requests.
+/// Translates the filters and timeouts of a rule.
 extension RouteSite {
-    /// Milliseconds of the longest timeout, which also stands for none.
+    /// The maximum timeout in milliseconds, also used for "no timeout".
     private static let timeoutMax = 86_400_000
-    /// A GRPCRoute cannot say any, calls have deadlines of their own, and their streams are often silent.
+    /// Long timeouts for gRPC: a GRPCRoute cannot set any, calls have deadlines, and streams are often idle.
     private static let callTimeouts: Setting = ["response": "1h", "idle": "1h", "body": "1h"]
 
-    /// A rule without its matches.
+    /// Translates everything in a rule except its matches.
     func actions(of written: RouteSpec.Rule) throws(GatewayFlaw) -> Rule {
         let backends = (written.backendRefs ?? []).filter { $0.weight ?? 1 > 0 }
         let common = backends.first?.filters ?? []
@@ -19,7 +19,7 @@ extension RouteSite {
             "RequestHeaderModifier", "ResponseHeaderModifier", "RequestRedirect", "URLRewrite", "RequestMirror", "CORS",
         ]
         if let other = filters.first(where: { !known.contains($0.type) }) {
-            throw .unsupported("Apus has no filter of the type \(other.type)")
+            throw .unsupported("unsupported filter type \(other.type)")
         }
         var rule = Rule()
         rule.keys["response_headers"] = try Self.changes(filters.compactMap(\.responseHeaderModifier))
@@ -41,15 +41,15 @@ extension RouteSite {
         }
         for mirror in filters.compactMap(\.requestMirror) { add(mirror, to: &rule) }
         rule.keys["timeouts"] = route.isGRPC ? Self.callTimeouts : try written.timeouts.flatMap(Self.timeouts)
-        if written.retry != nil { rule.lost.append("retry has no effect; the usual retries of a pool apply") }
+        if written.retry != nil { rule.lost.append("retry has no effect; the pool's default retries apply") }
         if written.sessionPersistence != nil { rule.lost.append("sessionPersistence has no effect") }
         return rule
     }
 
-    /// Refuses a text that the node would take for a template: what an object says is data.
+    /// Rejects a string that Apus would expand as a template, because values from objects must stay literal.
     private static func expectText(_ text: String?) throws(GatewayFlaw) {
         guard let text, Template(text).hasValues else { return }
-        throw .unsupported("a text has a name in ${}, which Apus cannot send as it is")
+        throw .unsupported("values must not contain ${} variables")
     }
 
     private static func expectText(_ destination: RouteSpec.Destination) throws(GatewayFlaw) {
@@ -57,14 +57,14 @@ extension RouteSite {
         try expectText(destination.path?.entry?.value.text)
     }
 
-    /// What filters do to header fields, one after the other.
+    /// Merges header modifier filters in order.
     private static func changes(_ filters: [RouteSpec.FieldChanges]) throws(GatewayFlaw) -> Setting? {
-        // By name, whether the values that a message has are dropped, and those that it gets.
+        // For each header: whether existing values are dropped, and the values to add.
         var fields: [String: (isDropped: Bool, values: [Setting])] = [:]
         for filter in filters {
             for field in (filter.set ?? []) + (filter.add ?? []) { try expectText(field.value) }
             for name in filter.remove ?? [] { fields[name.lowercased()] = (true, []) }
-            // Of several values for one name the first one counts.
+            // If a name is set more than once, the first value wins.
             for field in (filter.set ?? []).reversed() {
                 fields[field.name.lowercased()] = (true, [.text(field.value)])
             }
@@ -72,8 +72,8 @@ extension RouteSite {
                 fields[field.name.lowercased(), default: (false, [])].values.append(.text(field.value))
             }
         }
-        // In the node's own configuration it stands for all fields.
-        guard fields["*"] == nil else { throw .unsupported("* is no name of a field that Apus can change") }
+        // In an Apus configuration, `*` means all headers.
+        guard fields["*"] == nil else { throw .unsupported("* is not a supported header name") }
         var changes = Settings()
         for (name, field) in fields.sorted(by: { $0.key < $1.key }) {
             if field.values.isEmpty {
@@ -85,7 +85,9 @@ extension RouteSite {
         return changes.isEmpty ? nil : .mapping(changes)
     }
 
-    /// Without a port of its own, a redirect has that of its scheme, or without one that of the Gateway's listener.
+    /// Translates a redirect.
+    ///
+    /// The port defaults to that of the given scheme, or else that of the listener.
     static func redirect(to destination: RouteSpec.Destination, at port: ServedGateway.Port) -> Setting {
         var redirect = Settings()
         // With the listener's own scheme, the route would not match.
@@ -103,17 +105,19 @@ extension RouteSite {
         let part = Int(mirror.fraction?.numerator ?? mirror.percent ?? 100)
         let whole = max(1, Int(mirror.fraction?.denominator ?? 100))
         guard part > 0 else { return }
-        guard rule.keys["mirror"] == nil else { return rule.lost.append("only its first mirror gets copies") }
+        guard rule.keys["mirror"] == nil else { return rule.lost.append("only the first mirror is used") }
         guard let pool = addPool(for: mirror.backendRef, to: &rule) else { return }
         rule.keys["mirror"] = ["pool": .text(pool), "percent": "\(max(1, (100 * part + whole / 2) / whole))"]
     }
 
-    /// The shorter of both timeouts limits the wait for the beginning of the answer.
+    /// Translates timeouts.
+    ///
+    /// The shorter of the two limits the wait for the response to start.
     private static func timeouts(_ written: RouteSpec.Timeouts) throws(GatewayFlaw) -> Setting? {
         var limits: [Int] = []
         for text in [written.request, written.backendRequest].compactMap(\.self) {
             guard text.wholeMatch(of: #/(?:[0-9]{1,5}(?:h|ms|m|s)){1,4}/#) != nil else {
-                throw .unsupported("a timeout is no duration such as 10s")
+                throw .unsupported("invalid timeout; use a duration such as 10s")
             }
             let units: [Substring: Int] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
             let sum = text.matches(of: #/([0-9]+)([a-z]+)/#).reduce(0) { $0 + (Int($1.1) ?? 0) * (units[$1.2] ?? 0) }
@@ -127,7 +131,7 @@ extension RouteSite {
     private static func allow(_ written: RouteSpec.CrossOrigin, in rule: inout Rule) {
         guard let origins = written.allowOrigins, !origins.isEmpty else { return }
         var cors = Settings()
-        // Apus allows all where a list is missing, and Gateway API only what browsers always allow.
+        // Without a list, Apus allows everything, but Gateway API allows only CORS-safelisted values.
         func add(_ key: String, _ named: [String]?, otherwise usual: [String]) {
             let names = named.flatMap { $0.isEmpty ? nil : $0 } ?? usual
             if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
@@ -137,13 +141,13 @@ extension RouteSite {
         add("headers", written.allowHeaders, otherwise: ["Accept"])
         add("expose_headers", written.exposeHeaders, otherwise: [])
         if written.exposeHeaders?.contains("*") == true {
-            rule.lost.append("exposeHeaders has no effect with *; name the fields")
+            rule.lost.append("exposeHeaders has no effect with *; list the headers")
         }
         if cors["origins"] == nil {
             cors["origins"] = "*"
             if written.allowCredentials == true {
                 rule.lost.append(
-                    "allowCredentials has no effect with the origin *: every page could act as its visitors"
+                    "allowCredentials has no effect with the origin *: any site could impersonate its visitors"
                 )
             }
         } else if written.allowCredentials == true {
@@ -155,7 +159,7 @@ extension RouteSite {
 }
 
 extension RouteSpec.PathChange {
-    /// Its key in `rewrite` or `redirect`, and the value.
+    /// The key and value to set under `rewrite` or `redirect`.
     fileprivate var entry: (key: String, value: Setting)? {
         guard let path = replaceFullPath ?? replacePrefixMatch else { return nil }
         return (replaceFullPath == nil ? "path_prefix" : "path", .text(path.isEmpty ? "/" : path))

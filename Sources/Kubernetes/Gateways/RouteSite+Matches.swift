@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// Which requests a rule is for.
+/// Translates the matches of a rule.
 extension RouteSite {
     /// The keys of `match`, without the hosts.
     func conditions(of written: RouteSpec.Match) throws(GatewayFlaw) -> Settings {
@@ -17,7 +17,7 @@ extension RouteSite {
         for (key, comparisons) in [("headers", written.headers), ("query", written.queryParams)] {
             for comparison in comparisons ?? [] {
                 let name = key == "headers" ? comparison.name?.lowercased() ?? "" : comparison.name ?? ""
-                // Of several conditions on one name the first one counts.
+                // If a name has several conditions, the first wins.
                 guard match[[key, name]] == nil else { continue }
                 let test = try Self.isExpression(comparison.type) ? "regex" : "exact"
                 match[[key, name, test]] = .text(comparison.value ?? "")
@@ -26,7 +26,7 @@ extension RouteSite {
         return match
     }
 
-    /// A call of gRPC has the path `/SERVICE/METHOD`.
+    /// Translates a gRPC method match into a match on the path `/SERVICE/METHOD`.
     private func addPath(of call: RouteSpec.Call, to match: inout Settings) throws(GatewayFlaw) {
         if try Self.isExpression(call.type) {
             match["path_regex"] = "/(?:\(call.service ?? "[^/]+"))/(?:\(call.method ?? "[^/]+"))"
@@ -35,7 +35,7 @@ extension RouteSite {
         } else {
             let expression = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
             match["path_regex"] = .text(expression)
-            // It comes behind the rules that name a service, and before those for all calls.
+            // Rank this after rules that name a service and before catch-all rules.
             writtenPaths[expression] = "*"
         }
     }
@@ -46,5 +46,5 @@ extension RouteSite {
         return true
     }
 
-    private static func unknown(_ type: String) -> GatewayFlaw { .unsupported("Apus has no match of the type \(type)") }
+    private static func unknown(_ type: String) -> GatewayFlaw { .unsupported("unsupported match type \(type)") }
 }

@@ -2,30 +2,30 @@ import ApusConfiguration
 
 /// Translates one HTTPRoute or GRPCRoute into routes and pools.
 ///
-/// A rule that cannot be applied answers 500: its requests must not reach a backend by a wider rule.
+/// An invalid rule responds with 500, so that its requests do not fall through to a broader rule.
 final class RouteSite {
     struct Outcome: Sendable {
         var part: ConfigurationPart
         var faults: [PartFault]
-        /// What its pools need the backends of.
+        /// The Service ports whose endpoints the pools need.
         var ports: [ServicePort]
-        /// What is wrong with each rule that is not applied.
+        /// The error message for each dropped rule.
         var dropped: [String]
     }
 
-    /// A rule as keys of routes.
+    /// A rule translated into route settings.
     struct Rule {
         var matches: [Settings] = []
-        /// All keys but `match` and `redirect`.
+        /// All settings except `match` and `redirect`.
         var keys = Settings()
         var redirect: RouteSpec.Destination?
-        /// By the names of its pools.
+        /// The backends by pool name.
         var backends: [String: ServedRoute.Backend] = [:]
-        /// What it asks for and is served without.
+        /// Warnings about ignored features.
         var lost: [String] = []
     }
 
-    /// Stands for the listeners of all Gateways while a rule is checked.
+    /// A placeholder listener used to validate rules.
     private static let trialPort = ServedGateway.Port(listener: "trial", model: "trial", isSecure: false, number: 80)
 
     let route: ServedRoute
@@ -33,12 +33,16 @@ final class RouteSite {
     var writtenPaths: [String: String] = [:]
     private let checkRegex: (String) -> String?
 
-    /// `checkRegex`: Gives what is wrong with a PCRE2 expression.
+    /// Creates a builder.
+    ///
+    /// `checkRegex` returns the error in a PCRE2 regex, if any.
     init(_ route: ServedRoute, checkRegex: @escaping (String) -> String?) {
         (self.route, self.checkRegex) = (route, checkRegex)
     }
 
-    /// Where nobody can answer; gRPC's clients take 503 for UNAVAILABLE, which Gateway API asks for.
+    /// The status for invalid rules and backends.
+    ///
+    /// Gateway API requires UNAVAILABLE for gRPC, which clients derive from 503.
     var failureStatus: Setting { route.isGRPC ? 503 : 500 }
 
     func translate() -> Outcome {
@@ -57,7 +61,9 @@ final class RouteSite {
         return Outcome(part: part, faults: faults, ports: ports, dropped: dropped)
     }
 
-    /// Translates a rule and reads the result as the node will; one with a problem keeps only the matches that can be read.
+    /// Translates and validates a rule.
+    ///
+    /// An invalid rule keeps only its valid matches.
     private func checked(_ written: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
         var (matches, problem) = ([Settings](), String?.none)
         for match in written.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
@@ -92,7 +98,7 @@ final class RouteSite {
             if !routes.isEmpty { settings[["listeners", port.listener, "routes"]] = .list(routes) }
         }
         var part = ConfigurationPart(origin: route.origin, created: route.metadata.created, settings: settings)
-        // An Ingress or a route of the other kind may have the same name; no name of Kubernetes has an underscore.
+        // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
         let scope = "\(route.metadata.name).\(route.metadata.home)_\(route.isGRPC ? "grpc" : "http")"
         part.ownScope = IngressSite.shortened(scope, to: 128)
         (part.source, part.lists, part.writtenPaths) = (.kubernetes, lists, writtenPaths)
@@ -116,7 +122,7 @@ final class RouteSite {
 
     // MARK: Backends
 
-    /// Adds the pool for a reference to a rule, and returns its name; nil where the reference leads nowhere.
+    /// Adds the pool for a backend reference and returns its name, or nil if the reference is unresolved.
     func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
         guard case .success(let backend)? = route.backends[reference] else { return nil }
         let namespace = reference.namespace.flatMap { $0 == route.metadata.home ? nil : "\($0)." } ?? ""
@@ -125,7 +131,9 @@ final class RouteSite {
         return name
     }
 
-    /// Leads a rule to backends with weights above 0; the share of those that cannot be used is answered with an error.
+    /// Splits a rule's traffic among backends with positive weights.
+    ///
+    /// The share of invalid backends gets an error response.
     func lead(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
         var weights: [String?: Int] = [:]
         for backend in backends {
@@ -136,7 +144,7 @@ final class RouteSite {
             if let name { rule.keys["pool"] = .text(name) } else { rule.keys["respond.status"] = failureStatus }
             return
         }
-        // A backend that is named several times may have more than the largest weight.
+        // The summed weight of a repeated backend may exceed the maximum.
         let divisor = ((weights.values.max() ?? 1) - 1) / 1_000_000 + 1
         rule.keys["pools"] = .list(
             weights.sorted { $0.key ?? "" < $1.key ?? "" }.map { name, weight in

@@ -1,44 +1,48 @@
 import ApusConfiguration
 import Base
 
-/// A Gateway of a class that is served: its listeners, the routes that they take, and its status.
+/// A Gateway that Apus serves, with its listeners, attached routes and status.
 final class ServedGateway {
     /// A port of a Gateway, for which the nodes open a listener.
     struct Port: Hashable, Sendable {
-        /// The name of that listener, and of its model.
+        /// The name of the opened listener.
+        ///
+        /// `template` names the listener that it copies.
         var listener: String
         var model: String
         var isSecure: Bool
-        /// As clients know it.
+        /// The port that clients connect to.
         var number: Int
     }
 
-    /// A route on one listener.
+    /// A route's attachment to one listener.
     struct Attachment {
         fileprivate var listener: Int
-        /// Nil while the listener takes no requests.
+        /// Nil while the listener is not serving.
         var port: Port?
-        /// Those of the route's hosts whose requests come to this listener.
+        /// The route's hostnames that this listener handles.
         var hosts: [GatewayHost]
     }
 
     let object: GatewayObject<Gateway>
     private var listeners: [GatewayListener]
-    /// Why it is not accepted, apart from its listeners.
+    /// The reason why the Gateway itself is not accepted, if any.
     private let refusal: GatewayFlaw?
-    /// Why it has no ports or no address.
+    /// The reason why the Gateway has no ports or address yet, if any.
     private var wait: GatewayFlaw?
     private var addresses: [String] = []
-    /// By its own ports, those of the nodes.
+    /// Target ports by Gateway port.
     private var targets: [Int: Int] = [:]
-    /// By the index of a listener and by kind, the hosts that its routes name.
+    /// The hostnames of attached routes, by listener index and route kind.
     private var namedHosts: [Int: [String: Set<GatewayHost>]] = [:]
 
     init(_ object: GatewayObject<Gateway>, refusal: GatewayFlaw?, listeners: [GatewayListener]) {
         (self.object, self.refusal, self.listeners) = (object, refusal, listeners)
     }
 
-    /// Asks for its Service; a listener that waits for its certificate has its port there already.
+    /// Reconciles the Gateway's Service.
+    ///
+    /// A listener gets its port even before its certificate exists.
     func takePorts(from services: inout GatewayServices) {
         let ports = Set(listeners.filter(\.isAccepted).map(\.spec.port))
         guard refusal == nil, !ports.isEmpty else { return }
@@ -61,7 +65,9 @@ final class ServedGateway {
 
     // MARK: Routes
 
-    /// Finds the listeners that take a route for one of its parents; older routes have to be counted before.
+    /// Finds the listeners that accept a route for a parent reference.
+    ///
+    /// Older routes must be recorded first.
     func attachments(of route: ServedRoute, by parent: ObjectReference, in objects: KnownObjects) throws(GatewayFlaw)
         -> [Attachment]
     {
@@ -75,20 +81,22 @@ final class ServedGateway {
             let spec = listeners[index].spec
             return parent.sectionName ?? spec.name == spec.name && parent.port ?? spec.port == spec.port
         }
-        try keep("NotAllowedByListeners", "no listener takes a \(route.kind) of this namespace") {
+        try keep("NotAllowedByListeners", "no listener allows a \(route.kind) from this namespace") {
             listeners[$0].allows(route.kind, of: route.metadata.home, in: objects, home: object.metadata.home)
         }
-        try keep("NoMatchingListenerHostname", "no listener has one of its hosts") { index in
+        try keep("NoMatchingListenerHostname", "no listener matches the route's hostnames") { index in
             route.hosts.contains { $0.common(with: listeners[index].host) != nil }
         }
-        try keep("HostnameConflict", "an older route of another kind has one of its hosts") { index in
+        try keep("HostnameConflict", "a hostname conflicts with an older route of another kind") { index in
             let others = (namedHosts[index] ?? [:]).filter { $0.key != route.kind }.values.joined()
             return !route.hosts.contains { own in !own.isAll && others.contains { own.common(with: $0) != nil } }
         }
         return found.map { Attachment(listener: $0, port: port(of: listeners[$0]), hosts: hosts(of: route, on: $0)) }
     }
 
-    /// A request belongs to the listener whose host is the most exact one for it, and to that one's routes alone.
+    /// The route's hostnames on a listener.
+    ///
+    /// Only the listener with the most specific hostname handles a request.
     private func hosts(of route: ServedRoute, on index: Int) -> [GatewayHost] {
         let own = listeners[index]
         let narrower = listeners.filter {
@@ -99,7 +107,6 @@ final class ServedGateway {
         }
     }
 
-    /// Notes that a route is accepted.
     func count(_ route: ServedRoute, at attachments: [Attachment]) {
         for index in attachments.map(\.listener) {
             listeners[index].attached.insert(route.origin)
@@ -110,7 +117,9 @@ final class ServedGateway {
 
     // MARK: Results
 
-    /// The listeners that the nodes open for it, which answer 404 where no route of a request's own listener matches.
+    /// The Gateway's listeners as a configuration fragment.
+    ///
+    /// Requests that match no route of their listener get 404.
     var part: ConfigurationPart {
         let open = Dictionary(grouping: listeners) { port(of: $0) }.compactMap { port, own in port.map { ($0, own) } }
         var (settings, opened) = (Settings(), [OpenedListener]())
@@ -131,14 +140,14 @@ final class ServedGateway {
         return part
     }
 
-    /// Each Secret once for the hosts of all listeners that name it, and once for a listener without a host.
+    /// Lists each Secret once with all its hostnames, and once more if a listener without a hostname uses it.
     private static func certificates(of listeners: [GatewayListener]) -> [SuppliedCertificate] {
         var all: [SuppliedCertificate] = []
         for listener in listeners {
             for var certificate in listener.certificates {
                 if listener.host.isAll {
                     certificate.name = "default \(certificate.name)"
-                    // The last one without hosts is shown for all other names.
+                    // The last certificate without hostnames is the default.
                     all.insert(certificate, at: 0)
                 } else if let index = all.firstIndex(where: { $0.name == certificate.name }) {
                     all[index].hosts.append(listener.host.text)

@@ -1,8 +1,8 @@
 import ApusConfiguration
 
-/// An HTTPRoute or a GRPCRoute, with all that its translation depends on: while it stays equal, so does the result.
+/// An HTTPRoute or GRPCRoute with all inputs of its translation, so that it can serve as a cache key.
 struct ServedRoute: Equatable, Sendable {
-    /// A port of a Service that it may use.
+    /// A Service port that the route may use.
     struct Backend: Equatable {
         var port: ServicePort
         var speaksHTTP2: Bool
@@ -12,11 +12,11 @@ struct ServedRoute: Equatable, Sendable {
     let origin: String
     let metadata: ObjectMetadata
     let spec: RouteSpec
-    /// Those that it names, or the one that stands for all.
+    /// The route's hostnames, or one that matches all hosts.
     let hosts: [GatewayHost]
-    /// What its references to backends have found.
+    /// The result of resolving each backend reference.
     private(set) var backends: [ObjectReference: Result<Backend, GatewayFlaw>] = [:]
-    /// By the ports of Gateways that have it, its hosts there.
+    /// The route's hostnames on each Gateway port that it is attached to.
     var places: [ServedGateway.Port: Set<GatewayHost>] = [:]
 
     init<Kind: GatewayKind>(_ object: GatewayObject<Kind>) where Kind.Spec == RouteSpec {
@@ -38,12 +38,12 @@ struct ServedRoute: Equatable, Sendable {
         }
     }
 
-    /// The first of its references that leads nowhere.
+    /// The error for the first unresolved reference, if any.
     var unresolved: GatewayFlaw? {
         for rule in spec.rules ?? [] {
             for reference in rule.references { if case .failure(let flaw)? = backends[reference] { return flaw } }
             if rule.allFilters.contains(where: { $0.type == "ExtensionRef" }) {
-                return GatewayFlaw("InvalidKind", "Apus has no kinds for the filter ExtensionRef")
+                return GatewayFlaw("InvalidKind", "ExtensionRef filters are not supported")
             }
         }
         return nil
@@ -53,25 +53,25 @@ struct ServedRoute: Equatable, Sendable {
         throws(GatewayFlaw) -> Backend
     {
         guard reference.isOf(kind: "Service") else {
-            throw GatewayFlaw("InvalidKind", "the backend \(reference.name) is no Service")
+            throw GatewayFlaw("InvalidKind", "the backend \(reference.name) is not a Service")
         }
         let key = try grants.key(of: reference, to: "Service", from: kind, in: metadata.home)
         guard let service = objects.services[key] else {
             throw GatewayFlaw("BackendNotFound", "the Service \(key) does not exist")
         }
-        // It could name a Service of a namespace that has granted nothing.
+        // An ExternalName could point to another namespace without a ReferenceGrant.
         guard service.externalHost == nil else {
             throw GatewayFlaw("InvalidKind", "the Service \(key) is of the type ExternalName")
         }
         let wanted = Ingress.Port(number: reference.port)
         guard let port = service.port(wanted) else {
-            throw GatewayFlaw("BackendNotFound", "the Service \(key) has no port \(wanted.text) of TCP")
+            throw GatewayFlaw("BackendNotFound", "the Service \(key) has no TCP port \(wanted.text)")
         }
         let name = port.appProtocol?.lowercased() ?? ""
         guard !["https", "kubernetes.io/wss"].contains(name) else {
             throw GatewayFlaw(
                 "UnsupportedProtocol",
-                "the Service \(key) wants TLS, which routes do not speak to backends"
+                "the Service \(key) requires TLS, which is not supported for route backends"
             )
         }
         let speaksHTTP2 = isGRPC || ["kubernetes.io/h2c", "grpc"].contains(name)

@@ -1,24 +1,24 @@
 import FoundationEssentials
 
-/// An object of the API server, with only those of its fields that Apus reads.
+/// A Kubernetes object, reduced to the fields that Apus reads.
 ///
-/// It is encoded as the server encodes it, so that members can pass it on.
+/// It uses the API server's encoding, so that members can forward it.
 protocol APIObject: Codable, Equatable, Sendable {
-    /// Its kind's group, version and name in paths, such as `("api/v1", "services")`.
+    /// The group, version and resource name in API paths, such as `("api/v1", "services")`.
     static var resource: (group: String, name: String) { get }
-    /// Where those of its kind are kept, by ``ObjectMetadata/key``.
+    /// The table that stores objects of this kind by ``ObjectMetadata/key``.
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { get }
 
     var metadata: ObjectMetadata { get }
 
-    /// Notes what has to be done since an object came, changed or went.
+    /// Records the work needed after an object is added, updated or deleted.
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects)
 }
 
 extension APIObject {
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) { objects.changes.concernAll = true }
 
-    /// The path of the objects of a namespace, or of all.
+    /// The API path of the collection, in one namespace or in all.
     static func path(in namespace: String? = nil) -> String {
         "/\(resource.group)\(namespace.map { "/namespaces/\($0)" } ?? "")/\(resource.name)"
     }
@@ -27,7 +27,7 @@ extension APIObject {
 struct ObjectMetadata: Codable, Equatable, Sendable {
     /// The label by which an EndpointSlice names its Service.
     static let serviceLabel = "kubernetes.io/service-name"
-    /// How the labels and annotations begin that Apus writes.
+    /// The prefix of the labels and annotations that Apus writes.
     static let ownLabelPrefix = "apus/"
 
     var name: String
@@ -36,9 +36,9 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     var generation: Int?
     /// RFC 3339 in UTC.
     var creationTimestamp: String?
-    /// Only those for controllers of Ingresses: others may hold whole copies of the object.
+    /// Only annotations for Ingress controllers, because others may contain full copies of the object.
     var annotations: [String: String]?
-    /// Only ``serviceLabel`` and those of Apus; of a Namespace all.
+    /// Only ``serviceLabel`` and Apus labels, except that a Namespace keeps all labels.
     var labels: [String: String]?
 
     private enum CodingKeys: String, CodingKey {
@@ -48,13 +48,15 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     /// `NAMESPACE/NAME`, or the name of an object without a namespace.
     var key: String { namespace.map { "\($0)/\(name)" } ?? name }
 
-    /// The namespace of an object that has one.
+    /// The namespace, or `default` if it is unset.
     var home: String { namespace ?? "default" }
 
-    /// Sorts the oldest first, and those of one second by their keys.
+    /// A sort key: oldest first, with ties broken by key.
     var age: (String, String) { (creationTimestamp ?? "", key) }
 
-    /// Seconds since 1970; an object that no server has seen yet is younger than all others.
+    /// The creation time in Unix seconds.
+    ///
+    /// An object without a timestamp sorts as newest.
     var created: Int {
         creationTimestamp.flatMap { try? Date($0, strategy: .iso8601) }.map { Int($0.timeIntervalSince1970) } ?? .max
     }
@@ -64,7 +66,7 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
         name = try fields.decode(String.self, forKey: .name)
         namespace = try fields.decodeIfPresent(String.self, forKey: .namespace)
         uid = try fields.decodeIfPresent(String.self, forKey: .uid)
-        // The review of manifests gives it as a text, and has no use for it.
+        // The manifest review passes the generation as a string and does not need it.
         generation = try? fields.decodeIfPresent(Int.self, forKey: .generation)
         creationTimestamp = try fields.decodeIfPresent(String.self, forKey: .creationTimestamp)
         let all = try fields.decodeIfPresent([String: String].self, forKey: .annotations)
@@ -77,12 +79,12 @@ struct ObjectMetadata: Codable, Equatable, Sendable {
     }
 }
 
-/// The changes of objects by which routes, pools or certificates may be others.
+/// Object changes that may affect routes, pools or certificates.
 struct ObjectChanges: Equatable, Sendable {
-    /// Whether any Ingress and any object of Gateway API may be translated in another way.
+    /// Whether every Ingress and Gateway API object must be translated again.
     var concernAll = false
     var concernGateways = false
-    /// Keys of the objects that came, changed or went.
+    /// The keys of added, updated or deleted objects.
     var ingresses: Set<String> = []
     var services: Set<String> = []
     var secrets: Set<String> = []
@@ -91,7 +93,7 @@ struct ObjectChanges: Equatable, Sendable {
     var isEmpty: Bool { self == Self() }
 }
 
-/// All objects that a node knows, and what their changes have left to do.
+/// A node's cache of Kubernetes objects, with the changes not yet processed.
 struct KnownObjects: Sendable {
     var ingresses: [String: Ingress] = [:]
     var classes: [String: IngressClass] = [:]
@@ -99,14 +101,16 @@ struct KnownObjects: Sendable {
     var slices: [String: EndpointSlice] = [:]
     var secrets: [String: Secret] = [:]
     var configMaps: [String: ConfigMap] = [:]
-    /// Those that the configuration's selector finds; without one all, where Gateways are served.
+    /// The namespaces that match the selector.
+    ///
+    /// Without a selector, all namespaces if Gateway API is enabled.
     var namespaces: [String: Namespace] = [:]
     var gatewayClasses: [String: GatewayObject<GatewayClass>] = [:]
     var gateways: [String: GatewayObject<Gateway>] = [:]
     var httpRoutes: [String: GatewayObject<HTTPRoute>] = [:]
     var grpcRoutes: [String: GatewayObject<GRPCRoute>] = [:]
     var grants: [String: ReferenceGrant] = [:]
-    /// By the key of a Service, those of its EndpointSlices.
+    /// EndpointSlice keys by Service key.
     var slicesOfServices: [String: Set<String>] = [:]
     var changes = ObjectChanges()
     /// Keys of the Services whose backends may have changed.
@@ -118,7 +122,7 @@ struct KnownObjects: Sendable {
         return changes
     }
 
-    /// Keeps an object, or with nil forgets it.
+    /// Stores an object, or removes it if `new` is nil.
     mutating func set<Object: APIObject>(_ new: Object?, at key: String) {
         let old = self[keyPath: Object.table][key]
         guard old != new else { return }
@@ -126,7 +130,7 @@ struct KnownObjects: Sendable {
         Object.note(old, new, in: &self)
     }
 
-    /// Keeps these objects, and forgets all others of their kind.
+    /// Replaces all objects of a kind.
     mutating func replace<Object: APIObject>(_ all: [Object]) {
         var gone = Set(self[keyPath: Object.table].keys)
         for object in all {

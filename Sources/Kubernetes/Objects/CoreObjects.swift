@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Base
 
-/// A Service of Kubernetes.
+/// A Kubernetes Service.
 struct ServiceObject: APIObject {
     static let resource = (group: "api/v1", name: "services")
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.services }
@@ -19,7 +19,7 @@ struct ServiceObject: APIObject {
         var externalIPs: [String]?
         var externalName: String?
         var ipFamilies: [String]?
-        // The Services of Gateways copy these.
+        // Gateway Services copy these fields from the template.
         var selector: [String: String]?
         var ipFamilyPolicy: String?
         var externalTrafficPolicy: String?
@@ -32,20 +32,20 @@ struct ServiceObject: APIObject {
         }
     }
 
-    /// Where clients reach it: IP addresses and host names, sorted.
+    /// The sorted IP addresses and hostnames at which clients reach the Service.
     var addresses: [String] {
         var texts = (status?.addresses.compactMap { $0.ip ?? $0.hostname } ?? []) + (spec.externalIPs ?? [])
         if texts.isEmpty, spec.type != "LoadBalancer", let own = spec.clusterIP, own != "None" { texts = [own] }
         return Set(texts).sorted()
     }
 
-    /// The host that it stands for, in the place of pods; nil for other kinds of Services.
+    /// The target of an ExternalName Service, or nil for other types.
     var externalHost: String? {
         guard spec.type == "ExternalName", let name = spec.externalName?.lowercased() else { return nil }
         return name.hasSuffix(".") ? String(name.dropLast()) : name
     }
 
-    /// All that the translation of an Ingress keeps of it.
+    /// The Service fields that Ingress translation uses.
     struct Offer: Equatable, Sendable {
         var externalHost: String?
         var ports: [NamedPort]
@@ -69,13 +69,15 @@ struct ServiceObject: APIObject {
     }
 }
 
-/// A port of a Service or of an EndpointSlice, which have the name in common.
+/// A port of a Service or EndpointSlice.
+///
+/// The two are matched by name.
 struct NamedPort: Codable, Equatable {
     var name: String?
     var port: Int?
     var `protocol`: String?
     var appProtocol: String?
-    /// Nil where it is a name.
+    /// Nil for a named target port.
     var targetPort: Int?
 
     private enum CodingKeys: String, CodingKey { case name, port, `protocol`, appProtocol, targetPort }
@@ -133,7 +135,7 @@ struct EndpointSlice: APIObject {
         private enum CodingKeys: String, CodingKey { case name }
     }
 
-    /// The key of its Service.
+    /// The key of the owning Service.
     private var service: String? {
         metadata.labels?[ObjectMetadata.serviceLabel].map { "\(metadata.namespace ?? "")/\($0)" }
     }
@@ -168,7 +170,9 @@ struct Secret: APIObject {
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.secrets }
 
     var metadata: ObjectMetadata
-    /// In Base64: only certificates, keys and hashes of passwords, so that other secrets do not stay in memory.
+    /// The Base64 values of certificates, keys and password hashes.
+    ///
+    /// Other secrets are not kept in memory.
     private var data: [String: String]?
 
     private enum CodingKeys: String, CodingKey { case metadata, data }
@@ -190,7 +194,7 @@ struct Secret: APIObject {
 
     var keys: [String] { data?.keys.sorted() ?? [] }
 
-    /// For no hosts yet; nil without `tls.crt` and `tls.key`.
+    /// The certificate with no hosts assigned, or nil without `tls.crt` and `tls.key`.
     var certificate: SuppliedCertificate? {
         guard let chain = self["tls.crt"], let key = self["tls.key"], !chain.isEmpty else { return nil }
         return SuppliedCertificate(name: "secret \(metadata.key)", chain: chain, key: key, hosts: [])
@@ -231,7 +235,7 @@ struct Namespace: APIObject {
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        // The listeners of Gateways choose namespaces by them.
+        // Gateway listeners select namespaces by label.
         metadata.labels = try fields.decode(Labelled.self, forKey: .metadata).labels
     }
 }

@@ -38,7 +38,7 @@ enum Gateway: GatewayKind {
     }
 
     struct Verification: Codable, Equatable {
-        /// Asks clients for certificates.
+        /// Client certificate validation.
         var frontend: UnreadField?
 
         private enum CodingKeys: String, CodingKey { case frontend }
@@ -57,7 +57,7 @@ enum Gateway: GatewayKind {
 
     struct TLS: Codable, Equatable {
         var certificateRefs: [ObjectReference]?
-        /// Where versions before 1.4 ask clients for certificates.
+        /// Client certificate validation before Gateway API 1.4.
         var frontendValidation: UnreadField?
 
         private enum CodingKeys: String, CodingKey { case certificateRefs, frontendValidation }
@@ -85,7 +85,9 @@ enum Gateway: GatewayKind {
     }
 }
 
-/// Chooses objects by their labels; all its conditions must hold.
+/// A Kubernetes label selector.
+///
+/// All requirements must match.
 struct LabelSelector: Codable, Equatable, Sendable {
     var matchLabels: [String: String]?
     var matchExpressions: [Requirement]?

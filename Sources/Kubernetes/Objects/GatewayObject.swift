@@ -1,11 +1,11 @@
-/// A kind of Gateway API.
+/// A Gateway API resource kind.
 protocol GatewayKind: Sendable {
     associatedtype Spec: Codable, Equatable, Sendable
     associatedtype Status: GatewayAPIStatus
 
-    /// As manifests and references have it.
+    /// The kind's name in manifests and references.
     static var name: String { get }
-    /// Its version and its name in paths.
+    /// The version and resource name in API paths.
     static var resource: (version: String, name: String) { get }
     static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { get }
 }
@@ -14,7 +14,7 @@ enum GatewayAPI {
     static let group = "gateway.networking.k8s.io"
 }
 
-/// An object of Gateway API.
+/// A Gateway API object.
 struct GatewayObject<Kind: GatewayKind>: APIObject {
     static var resource: (group: String, name: String) {
         ("apis/\(GatewayAPI.group)/\(Kind.resource.version)", Kind.resource.name)
@@ -24,10 +24,12 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     var metadata: ObjectMetadata
     var spec: Kind.Spec
     var status: Kind.Status?
-    /// `metadata.resourceVersion`, by which a status does not replace a newer one; nil in a member's copy.
+    /// The `resourceVersion`, which guards status writes against conflicts.
+    ///
+    /// Nil if copied from a member.
     var version: String?
 
-    /// Where people look for it, such as `httproute shop/web`.
+    /// Identifies the object in messages, such as `httproute shop/web`.
     var origin: String { "\(Kind.name.lowercased()) \(metadata.key)" }
 
     private enum CodingKeys: CodingKey { case metadata, spec, status }
@@ -50,35 +52,37 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     }
 }
 
-/// How an object names another one; what is missing has a default that depends on the place.
+/// A reference to another object.
+///
+/// The defaults for omitted fields depend on the context.
 struct ObjectReference: Codable, Hashable, Sendable {
     var group: String?
     var kind: String?
     var namespace: String?
     var name: String
-    /// A listener of a Gateway.
+    /// The name of a Gateway listener.
     var sectionName: String?
     var port: Int?
 
     private enum CodingKeys: String, CodingKey { case group, kind, namespace, name, sectionName, port }
 
-    /// Whether it names an object of a kind, which is also the default.
+    /// Whether the reference is to this kind, which is assumed if the kind is omitted.
     func isOf(kind: String, group: String = "") -> Bool { self.kind ?? kind == kind && self.group ?? group == group }
 
-    /// `NAMESPACE/NAME` of what it names; `home`: The namespace of the object that has it.
+    /// The target's `NAMESPACE/NAME`, defaulting to the namespace of the referring object.
     func key(from home: String) -> String { "\(namespace ?? home)/\(name)" }
 }
 
-/// Why a condition does not hold.
+/// The reason and message of a failed status condition.
 struct GatewayFlaw: Error, Equatable, Sendable {
-    /// As Gateway API names it.
+    /// The condition reason as Gateway API defines it.
     var reason: String
     var message: String
 
     init(_ reason: String, _ message: String) { (self.reason, self.message) = (reason, message) }
 }
 
-/// Stands for a field of which Apus reads only whether it is there.
+/// A field whose content is ignored; only its presence matters.
 struct UnreadField: Codable, Equatable, Sendable {
     private enum CodingKeys: CodingKey {}
 }

@@ -1,6 +1,10 @@
-/// The status of an object of Gateway API, parts of which other controllers may write.
+/// The status of a Gateway API object.
+///
+/// Other controllers may write parts of it.
 protocol GatewayAPIStatus: Codable, Equatable, Sendable {
-    /// What has to stand in the place of the present status so that it says this; nil where it does already.
+    /// Merges this status into the current one.
+    ///
+    /// Returns nil if nothing changes.
     func replacing(_ present: Self?, with stamp: StatusStamp) -> Self?
 }
 
@@ -16,7 +20,7 @@ struct StatusCondition: Codable, Equatable, Sendable {
         case type, status, reason, message, observedGeneration, lastTransitionTime
     }
 
-    /// One that holds unless there is a flaw.
+    /// A condition that is true unless there is an error.
     init(_ type: String, unless flaw: GatewayFlaw?) {
         self.init(type, holds: flaw == nil, flaw ?? GatewayFlaw(type, ""))
     }
@@ -26,17 +30,17 @@ struct StatusCondition: Codable, Equatable, Sendable {
     }
 }
 
-/// Who says conditions, when, and of which generation of their object.
+/// The controller name, observed generation and time to record in conditions.
 struct StatusStamp {
     var controller: String
     var generation: Int?
-    /// RFC 3339.
+    /// The time in RFC 3339 format.
     var time: String
 
     /// The conditions that Apus writes; it leaves all others as they are.
     private static let ownTypes = ["Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid"]
 
-    /// Puts conditions in the place of the present ones; one whose status stays keeps its time.
+    /// Replaces the current conditions, keeping the transition time of those whose status is unchanged.
     func conditions(_ wanted: [StatusCondition], replacing present: [StatusCondition]?) -> [StatusCondition] {
         let own = wanted.map { condition in
             var condition = condition

@@ -46,7 +46,7 @@ struct Ingress: APIObject {
     }
 
     struct Backend: Codable, Equatable {
-        /// Nil where it is another kind of resource.
+        /// Nil for a resource backend.
         var service: Service?
 
         private enum CodingKeys: String, CodingKey { case service }
@@ -59,7 +59,7 @@ struct Ingress: APIObject {
         private enum CodingKeys: String, CodingKey { case name, port }
     }
 
-    /// A port of a Service, by one of both.
+    /// A Service port, by name or number.
     struct Port: Codable, Hashable {
         var name: String?
         var number: Int?
@@ -69,7 +69,7 @@ struct Ingress: APIObject {
         var text: String { name ?? "\(number ?? 0)" }
     }
 
-    /// Whether all but the status is equal, which nodes write themselves.
+    /// Compares everything except the status, which Apus itself writes.
     func isSame(as other: Self) -> Bool { metadata == other.metadata && spec == other.spec }
 
     static func note(_ old: Self?, _ new: Self?, in objects: inout KnownObjects) {
@@ -78,7 +78,7 @@ struct Ingress: APIObject {
     }
 }
 
-/// The status of an Ingress or a Service: where clients reach it.
+/// The external addresses in the status of an Ingress or Service.
 struct LoadBalancerStatus: Codable, Equatable {
     var loadBalancer: Addresses?
 

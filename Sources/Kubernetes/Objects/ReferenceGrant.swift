@@ -1,6 +1,6 @@
-/// Lets objects of other namespaces use those of its own.
+/// Permits references from other namespaces to objects in the grant's namespace.
 struct ReferenceGrant: APIObject {
-    /// Releases of Gateway API before 1.5 have no `v1` of it, and later ones serve both.
+    /// Uses `v1beta1`: Gateway API before 1.5 has no `v1`, and later releases serve both.
     static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
     static var table: WritableKeyPath<KnownObjects, [String: Self]> { \.grants }
 
@@ -31,23 +31,23 @@ struct ReferenceGrant: APIObject {
     struct Target: Codable, Equatable {
         var group: String
         var kind: String
-        /// Nil for all of the kind.
+        /// Nil allows all objects of the kind.
         var name: String?
 
         private enum CodingKeys: String, CodingKey { case group, kind, name }
     }
 }
 
-/// Finds the Secrets and Services that objects of Gateway API name, as far as they may use them.
+/// Checks references to Secrets and Services against ReferenceGrants.
 struct GrantBook {
-    /// By namespace.
+    /// The grants by namespace.
     private let grants: [String?: [ReferenceGrant]]
 
     init(_ objects: KnownObjects) { grants = Dictionary(grouping: objects.grants.values, by: \.metadata.namespace) }
 
-    /// The key of the Secret or Service that a reference names, whether that exists or not.
+    /// The key of the referenced Secret or Service, which need not exist.
     ///
-    /// `user`, `home`: The kind and the namespace of the object that has the reference.
+    /// Throws if the reference is not permitted.
     func key(of reference: ObjectReference, to kind: String, from user: String, in home: String) throws(GatewayFlaw)
         -> String
     {

@@ -16,7 +16,9 @@ enum GRPCRoute: GatewayKind {
     static var table: WritableKeyPath<KnownObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
 }
 
-/// What an HTTPRoute or a GRPCRoute says; the two differ only in the method of a match.
+/// The spec of an HTTPRoute or GRPCRoute.
+///
+/// They differ only in the method match.
 struct RouteSpec: Codable, Equatable, Sendable {
     var parentRefs: [ObjectReference]?
     var hostnames: [String]?
@@ -132,7 +134,9 @@ struct RouteSpec: Codable, Equatable, Sendable {
         private enum CodingKeys: String, CodingKey { case name, value }
     }
 
-    /// Of a redirect or a rewrite, which has only a host and a path.
+    /// The target of a redirect or rewrite.
+    ///
+    /// A rewrite uses only the host and path.
     struct Destination: Codable, Equatable {
         var scheme: String?
         var hostname: String?
@@ -180,10 +184,10 @@ struct RouteSpec: Codable, Equatable, Sendable {
 }
 
 extension RouteSpec.Rule {
-    /// Its own filters, then those of its backends.
+    /// The rule's filters, followed by those of its backends.
     var allFilters: [RouteSpec.Filter] { (filters ?? []) + (backendRefs ?? []).flatMap { $0.filters ?? [] } }
 
-    /// The backends that it names, those of mirrors included.
+    /// All backend references, including mirrors.
     var references: [ObjectReference] {
         (backendRefs ?? []).map(\.reference) + allFilters.compactMap(\.requestMirror?.backendRef)
     }

@@ -5,28 +5,27 @@ struct ServicePort: Hashable, Sendable {
     /// `NAMESPACE/NAME`.
     var service: String
     var port: Ingress.Port
-    /// Whether the Service's own address is the only backend, as meshes want it.
+    /// Whether the cluster IP is the only backend, as service meshes require.
     var isByClusterIP = false
     /// The key of a Service whose first port gets the requests while this one has no backends.
     var fallback: String?
 
-    /// Keys of the Services that its backends depend on.
+    /// The keys of the Services that provide the backends.
     var services: [String] { fallback.map { [service, $0] } ?? [service] }
 
-    /// The name of its list of backends.
+    /// The name of the backend list.
     var name: String { "\(service):\(port.text)\(isByClusterIP ? " itself" : "")\(fallback.map { " or \($0)" } ?? "")" }
 
-    /// Its backends now, or else those of its fallback.
+    /// The current backends, or the fallback's if there are none.
     func backends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
         let own = ownBackends(in: objects, by: source)
         guard own.isEmpty, let fallback, let first = objects.services[fallback]?.spec.ports?.first else { return own }
         return ServicePort(service: fallback, port: .init(number: first.port)).ownBackends(in: objects, by: source)
     }
 
-    /// None where the Service or the port is missing.
+    /// The Service's backends, or none if the Service or port is missing.
     ///
-    /// Endpoints that terminate and still serve are backups: they finish their requests, and get new ones only while no other
-    /// is left.
+    /// Terminating endpoints that are still serving become backups: they get new requests only if no other is left.
     private func ownBackends(in objects: KnownObjects, by source: KubernetesSource) -> [ListedBackend] {
         guard let object = objects.services[service] else { return [] }
         if let host = object.externalHost {

@@ -1,6 +1,6 @@
 import Base
 
-/// What a pod of Apus needs from the server before its node starts.
+/// Requests that an Apus pod makes before its node starts.
 extension APIServer {
     private struct KeySecret: Codable {
         var metadata: Version
@@ -15,7 +15,9 @@ extension APIServer {
         private enum CodingKeys: String, CodingKey { case resourceVersion }
     }
 
-    /// The cluster's key file from a Secret that exists; the first pod to find it without one puts `newKey` there.
+    /// Reads the cluster keys from an existing Secret.
+    ///
+    /// The first pod to find it empty stores `newKey`.
     package func clusterKeys(inSecret name: String, of namespace: String, newKey: String) async throws(APIFailure)
         -> [UInt8]
     {
@@ -25,16 +27,16 @@ extension APIServer {
             if let keys = secret.data?[entry].flatMap({ Base64.decode(Array($0.utf8)) }), !keys.isEmpty { return keys }
             secret.data = [entry: Base64.text(of: Array("\(newKey)\n".utf8))]
             do throws(APIFailure) {
-                // With the version that was read, so that one of several pods wins.
+                // The patch includes the resourceVersion, so only one pod wins.
                 try await write("PATCH", path, secret)
             } catch {
                 if error.status != 409 { throw error }
             }
         }
-        throw APIFailure("does not keep the key in the Secret \(name)")
+        throw APIFailure("did not store the key in the Secret \(name)")
     }
 
-    /// The zone of a Node of Kubernetes; nil where it has none.
+    /// The zone label of a Kubernetes Node, if any.
     package func zone(ofNode name: String) async throws(APIFailure) -> String? {
         struct Labelled: Decodable {
             var labels: [String: String]?

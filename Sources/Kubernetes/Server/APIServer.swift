@@ -2,37 +2,41 @@ package import ApusConfiguration
 import Base
 import FoundationEssentials
 
-/// One request to an API server, for whoever has a client of HTTPS.
+/// A request to the API server, to be sent by an HTTPS transport.
 package struct APIRequest: Sendable {
     package var method = "GET"
     package var url: String
     package var fields: [(name: String, value: String)]
     package var body: [UInt8] = []
     package var timeout: Duration
-    /// Gets what comes of the body of an answer with status 200, at once, and the answer ends without it.
+    /// If set, receives the body of a 200 response as it streams in, and the returned body is empty.
     package var piece: (@Sendable ([UInt8]) -> Void)?
 }
 
-/// Why a request to an API server has not brought what it should.
+/// A failed request to the API server.
 package struct APIFailure: Error, Equatable {
-    /// One line, a predicate of the server.
+    /// A one-line message that follows the words "the API server".
     package var text: String
-    /// Nil where no answer came.
+    /// The HTTP status, or nil if there was no response.
     package var status: Int?
 
     package init(_ text: String, status: Int? = nil) { (self.text, self.status) = (text, status) }
 }
 
-/// Sends a request and returns the answer, whatever its status is.
+/// Sends a request and returns the response, whatever its status.
 package typealias APITransport = @Sendable (APIRequest) async throws(APIFailure) -> (status: Int, body: [UInt8])
 
-/// Asks an API server, with the token that a file has at that moment.
+/// A client for the Kubernetes API server.
+///
+/// It rereads the token file for each request.
 package struct APIServer: Sendable {
     private let url: String
     private let tokenFile: String
     private let transport: APITransport
 
-    /// `variable`: Gives the value of a variable of the environment, by which a pod is told its server.
+    /// Creates a client.
+    ///
+    /// `variable` reads the environment, which has the in-cluster server address.
     package init(_ source: KubernetesSource, variable: (String) -> String?, transport: @escaping APITransport) {
         let host = variable("KUBERNETES_SERVICE_HOST").map { $0.contains(":") ? "[\($0)]" : $0 }
         url =
@@ -44,7 +48,7 @@ package struct APIServer: Sendable {
     func get<Value: Decodable>(_ path: String, as type: Value.Type = Value.self) async throws(APIFailure) -> Value {
         let body = try await send("GET", path)
         guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
-            throw APIFailure("answers GET \(Self.shown(path)) with something else than was asked for")
+            throw APIFailure("sent an invalid response to GET \(Self.shown(path))")
         }
         return value
     }
@@ -54,7 +58,7 @@ package struct APIServer: Sendable {
         _ = try await send(method, path, body: Array((try? JSONEncoder().encode(value)) ?? Data()))
     }
 
-    /// Returns the body of an answer that says that all went well.
+    /// Sends a request and returns the body of a 2xx response.
     func send(
         _ method: String,
         _ path: String,
@@ -66,7 +70,7 @@ package struct APIServer: Sendable {
         do throws(FileFailure) {
             token = String(decoding: try NamedFile(path: tokenFile, sizeMax: 1 << 16).bytes, as: UTF8.self).trimmed
         } catch {
-            throw APIFailure("cannot be asked without a token: \(tokenFile): \(error.text)")
+            throw APIFailure("requires a token: \(tokenFile): \(error.text)")
         }
         var fields = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: "application/json")]
         if !body.isEmpty {
@@ -84,13 +88,13 @@ package struct APIServer: Sendable {
         guard !(200..<300).contains(status) else { return answer }
         let said = (try? JSONDecoder().decode(APIStatus.self, from: Data(answer)))?.message
         let reason = said.map { ": " + PlainText.of($0, bytesMax: 400) } ?? ""
-        throw APIFailure("answers \(method) \(Self.shown(path)) with status \(status)\(reason)", status: status)
+        throw APIFailure("responded to \(method) \(Self.shown(path)) with status \(status)\(reason)", status: status)
     }
 
     private static func shown(_ path: String) -> Substring { path.prefix { $0 != "?" } }
 }
 
-/// How an API server says what went wrong.
+/// The Kubernetes `Status` object in an error response.
 struct APIStatus: Decodable {
     var code: Int?
     var message: String?

@@ -1,31 +1,33 @@
 package import ApusConfiguration
 import Base
 
-/// Tells the authors of objects where these are served and what is wrong with them, by their status and by events.
+/// Publishes addresses and errors through object statuses and Kubernetes events.
 struct IngressReporter {
-    /// One request that is due.
+    /// A pending API write.
     struct Report: Sendable {
         var id: String
         var method: String
         var path: String
         var body: any Encodable & Sendable
-        /// After it the same is reported again, if it is still due.
+        /// The minimum delay before the same report is sent again.
         var repetition: Duration
     }
 
-    /// Another controller may write the same status; the two then take turns slowly.
+    /// Long, so that a conflict with another controller over the status flaps slowly.
     static let statusInterval = Duration.seconds(60)
-    /// Servers forget events after an hour.
+    /// Events are resent because the API server expires them after an hour.
     private static let eventInterval = Duration.seconds(1_200)
     static let retryInterval = Duration.seconds(15)
 
     private let source: KubernetesSource
-    /// By the IDs of reports, when they may be sent again.
+    /// The earliest time to resend each report, by ID.
     private var waits: [String: ContinuousClock.Instant] = [:]
 
     init(_ source: KubernetesSource) { self.source = source }
 
-    /// What is to be sent now; `served`: Keys of the Ingresses that are served.
+    /// The reports to send now.
+    ///
+    /// `served` has the keys of the served Ingresses.
     mutating func due(served: [String], writes: [any PendingWrite], faults: [PartFault], in objects: KnownObjects)
         -> [Report]
     {
@@ -41,7 +43,7 @@ struct IngressReporter {
         }
     }
 
-    /// Sends a report; returns why the server has not taken it.
+    /// Sends a report and returns the error, if any.
     mutating func send(_ report: Report, to server: APIServer) async -> APIFailure? {
         waits[report.id] = .now + report.repetition
         do throws(APIFailure) {
@@ -55,7 +57,7 @@ struct IngressReporter {
         return nil
     }
 
-    /// Now, by RFC 3339.
+    /// The current time in RFC 3339 format.
     private static var time: String { WallClock.now.timestamp + "Z" }
 
     // MARK: Status
@@ -114,7 +116,7 @@ struct IngressReporter {
         let (object, version, kind) = Self.object(fault.origin, in: objects)
         guard let object, let namespace = object.namespace else { return nil }
         let message = fault.textForAuthor
-        // All members give it the same name, so that the server keeps it once.
+        // All members use the same name, so the API server stores the event once.
         let name = "apus.\(String(Mixing.hash("\(object.uid ?? object.key) \(message)"), radix: 16))"
         guard waits[name] == nil else { return nil }
         let now = Self.time
@@ -135,7 +137,7 @@ struct IngressReporter {
 }
 
 extension PartFault {
-    /// Without the listener and the number of the route, which the author of an Ingress has not written.
+    /// The message without the listener and route index, which mean nothing to the object's author.
     package var textForAuthor: String {
         let place = path.hasPrefix("listeners.") ? path.drop { $0 != "]" }.dropFirst(2) : path[...]
         return place.isEmpty ? message : "\(place): \(message)"

@@ -1,15 +1,15 @@
 import Synchronization
 
-/// The objects that a node knows, and how well it knows each kind; all threads share it.
+/// A thread-safe cache of Kubernetes objects, with the sync state of each kind.
 final class ObjectStore: Sendable {
     private struct Kind {
-        /// Whether its objects were ever read, from the server or from a member.
+        /// Whether the kind was ever listed, from the API server or a member.
         var isKnown = false
-        /// Whether they are a member's.
+        /// Whether the objects were copied from another member.
         var isCopied = false
-        /// Why the server tells of no changes.
+        /// The reason why the watch is failing, if any.
         var trouble: String?
-        /// How the server has refused an optional kind, which it does not have or may not show.
+        /// The error if an optional kind is not installed or is forbidden.
         var refusal: APIFailure?
     }
 
@@ -21,7 +21,9 @@ final class ObjectStore: Sendable {
         state.withLock { body(&$0.objects) }
     }
 
-    /// Replaces all objects of a kind; those of a member count only while the server tells nothing.
+    /// Replaces all objects of a kind.
+    ///
+    /// A member's copy is accepted only while the API server is unavailable.
     func replace<Object: APIObject>(_ all: [Object], isFromServer: Bool) {
         state.withLock { state in
             var kind = state.kinds[Object.resource.name] ?? Kind()
@@ -37,12 +39,14 @@ final class ObjectStore: Sendable {
         state.withLock { $0.kinds[kind, default: Kind()].trouble = trouble }
     }
 
-    /// Goes on without an optional kind; its known objects stay, since a server that starts may refuse it for a moment.
+    /// Marks an optional kind as unavailable.
+    ///
+    /// Cached objects are kept, because a starting server may reject it briefly.
     func note(refusal: APIFailure, of kind: String) {
         state.withLock { $0.kinds[kind] = Kind(isKnown: true, refusal: refusal) }
     }
 
-    /// By kind, how the server has refused it.
+    /// The errors of unavailable optional kinds, by kind.
     var refusals: [String: APIFailure] { state.withLock { $0.kinds.compactMapValues(\.refusal) } }
 
     func isCopied(_ kind: String) -> Bool { state.withLock { $0.kinds[kind]?.isCopied == true } }
@@ -61,7 +65,7 @@ final class ObjectStore: Sendable {
         }
     }
 
-    /// The trouble of one kind, the same as long as it lasts; nil where there is none.
+    /// The first watch error in order of kind, so that the message is stable.
     var trouble: String? {
         state.withLock { $0.kinds.sorted { $0.key < $1.key }.lazy.compactMap(\.value.trouble).first }
     }

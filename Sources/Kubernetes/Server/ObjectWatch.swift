@@ -5,33 +5,37 @@ import Synchronization
 
 /// Keeps the objects of one kind up to date.
 protocol KindWatch: Sendable {
-    /// The kind's name in paths.
+    /// The resource name in API paths.
     var name: String { get }
-    /// Whether the node works without the kind, where the server does not have it or may not show it.
+    /// Whether the node can run if the kind is not installed or is forbidden.
     var isOptional: Bool { get }
 
-    /// Reads all objects anew, and returns the version of that list; nil where an optional kind is refused.
+    /// Lists all objects and returns the resourceVersion, or nil if an optional kind is unavailable.
     func list(from server: APIServer) async throws(APIFailure) -> String?
-    /// Lists and watches until it is cancelled, whatever goes wrong.
+    /// Lists and watches until cancelled, retrying after any error.
     func follow(_ server: APIServer) async
-    /// Some objects for a member, from the first key behind another one.
+    /// A page of objects for another member, starting after `key`.
     func page(after key: String) -> [UInt8]?
-    /// Takes all objects from a member, which `ask` gets a page of; false where that has stopped answering.
+    /// Copies all objects from a member, page by page.
+    ///
+    /// Returns false if the member stops responding.
     func copy(_ ask: (_ after: String) async -> [UInt8]?) async -> Bool
 }
 
 struct ObjectWatch<Object: APIObject>: KindWatch {
-    /// Objects in one answer of the server.
+    /// The maximum number of objects per list response.
     private static var listed: Int { 500 }
-    /// Bytes at which a page for a member ends; gossip carries 4 MiB.
+    /// The target size in bytes of a page for a member.
+    ///
+    /// Gossip carries up to 4 MiB.
     private static var pageSize: Int { 256 << 10 }
     /// The longest time between two attempts.
     private static var pauseMax: Duration { .seconds(8) }
 
     let store: ObjectStore
-    /// The only namespace that is looked at; nil for all.
+    /// The namespace to watch, or nil for all.
     var namespace: String?
-    /// Parameters that select among the objects.
+    /// Label and field selectors, as query parameters.
     var selectors: [String: String] = [:]
     var isOptional = false
 
@@ -58,7 +62,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         private enum CodingKeys: String, CodingKey { case resourceVersion, `continue` }
     }
 
-    /// An object that cannot be read is left out alone.
+    /// Decodes leniently, so that one invalid object does not fail the list.
     private struct Item: Decodable {
         var object: Object?
 
@@ -97,26 +101,26 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         while !Task.isCancelled {
             let began = ContinuousClock.now
             do throws(APIFailure) {
-                // Changes since its version would undo what a member has told meanwhile.
+                // Relist after a copy: replaying older changes would overwrite the member's data.
                 if version == nil || store.isCopied(name) { version = try await list(from: server) }
                 if version != nil { try await watch(server, from: &version) }
             } catch let failure where isRefusal(failure) {
                 version = nil
                 store.note(refusal: failure, of: name)
             } catch {
-                // The server has forgotten that version, or is behind it; both are usual, and a new list mends them.
+                // The resourceVersion is too old or too new for the server. Both are normal, and a relist fixes them.
                 if error.status == 410 || error.status == 504 { version = nil }
                 if error.status != 410 { store.note(trouble: error.text, of: name) }
             }
-            // Whatever ends at once must not be repeated at once.
+            // Back off if the attempt ended quickly.
             pause = .now - began > Self.pauseMax ? .milliseconds(250) : min(pause * 2, Self.pauseMax)
             try? await Task.sleep(for: pause * Double.random(in: 0.5...1))
         }
     }
 
-    /// Applies changes until the server ends them, and leaves the version of the last one.
+    /// Applies events until the server ends the watch, and updates `version` to the last one.
     private func watch(_ server: APIServer, from version: inout String?) async throws(APIFailure) {
-        // The server is asked whether it is there, since a watch without changes says nothing.
+        // Probe the server first, because an idle watch does not show that it has recovered.
         if store.hasTrouble(name) {
             _ = try await server.send("GET", path("limit=1"))
             store.note(trouble: nil, of: name)
@@ -152,9 +156,11 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
         }
     }
 
-    /// Reads the lines of a watch as they come, in whatever pieces.
+    /// Parses newline-delimited watch events from arbitrary chunks.
     private final class Events: Sendable {
-        /// Bytes of one line; no server stores larger objects.
+        /// The maximum line size in bytes.
+        ///
+        /// No API server stores larger objects.
         private static var lineMax: Int { 8 << 20 }
 
         private let store: ObjectStore
@@ -182,12 +188,14 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
             }
         }
 
-        /// Returns why the watch cannot go on.
+        /// Applies an event.
+        ///
+        /// Returns an error if the watch must end.
         private func apply(_ event: Event?) -> APIFailure? {
-            guard let event else { return APIFailure("has sent a change that cannot be read", status: 410) }
+            guard let event else { return APIFailure("sent an invalid watch event", status: 410) }
             if let status = event.status {
                 return APIFailure(
-                    "ends a watch: \(PlainText.of(status.message ?? "", bytesMax: 400))",
+                    "ended a watch: \(PlainText.of(status.message ?? "", bytesMax: 400))",
                     status: status.code
                 )
             }
@@ -200,7 +208,9 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 
     // MARK: Members
 
-    /// Objects in the order of their keys; none behind the last one.
+    /// Encodes the objects after `key` in key order.
+    ///
+    /// An empty page marks the end.
     func page(after key: String) -> [UInt8]? {
         let table = store.objects[keyPath: Object.table]
         var page = Array("[".utf8)
@@ -226,7 +236,7 @@ struct ObjectWatch<Object: APIObject>: KindWatch {
 }
 
 extension KubernetesSource {
-    /// One for each kind of object that is needed.
+    /// Creates a watch for each required kind.
     func watches(into store: ObjectStore) -> [any KindWatch] {
         // These kinds of Secrets are many or large, and no Ingress can use them.
         let useless = ["helm.sh/release.v1", "kubernetes.io/service-account-token", "kubernetes.io/dockerconfigjson"]

@@ -1,6 +1,8 @@
-/// Something that the API server has to be told, unless its objects say it already.
+/// An API write that is skipped if the object is already up to date.
 protocol PendingWrite: Sendable {
-    /// Nil where nothing has to be sent; `time`: Now, by RFC 3339.
+    /// The request to send, if any.
+    ///
+    /// `time` is the current time in RFC 3339 format.
     func report(in objects: KnownObjects, at time: String) -> IngressReporter.Report?
 }
 
@@ -8,7 +10,7 @@ extension IngressReporter.Report: PendingWrite {
     func report(in objects: KnownObjects, at time: String) -> Self? { self }
 }
 
-/// The status that a translation has found for one generation of an object of Gateway API.
+/// The status computed for one generation of a Gateway API object.
 struct StatusWrite<Kind: GatewayKind>: PendingWrite {
     private let status: Kind.Status
     private let metadata: ObjectMetadata
@@ -34,7 +36,7 @@ struct StatusWrite<Kind: GatewayKind>: PendingWrite {
             id: "\(object.origin) \(version)",
             method: "PATCH",
             path: "\(GatewayObject<Kind>.path(in: metadata.namespace))/\(metadata.name)/status",
-            // With the version, the server refuses it where another controller has written its part since.
+            // The resourceVersion makes the patch fail if another controller has written since.
             body: Patch(metadata: ["resourceVersion": version], status: next),
             repetition: IngressReporter.statusInterval
         )

@@ -1,15 +1,21 @@
-/// What becomes of each annotation of ingress-nginx, by its name behind the prefix.
+/// The support level of each ingress-nginx annotation, by name without the prefix.
 enum AnnotationTable {
     enum Fate: Equatable {
-        /// The translation reads it.
+        /// The annotation is supported.
         case applied
-        /// It tunes something that Apus does not have, and no client or backend can tell.
+        /// The annotation tunes something that Apus lacks, with no visible effect.
         case unneeded
-        /// With what happens instead.
+        /// The annotation is ignored.
+        ///
+        /// The string describes the actual behavior.
         case lost(String)
-        /// The same for one that says `false` or `off`; with another value it asks for what Apus does anyway.
+        /// Ignored if `false` or `off`.
+        ///
+        /// Other values match the behavior of Apus.
         case lostIfOff(String)
-        /// It restricts access, and cannot be applied; with what to do.
+        /// An unsupported access restriction, which disables the routes.
+        ///
+        /// The string is the remedy.
         case closes(String)
     }
 
@@ -70,32 +76,32 @@ enum AnnotationTable {
             fastcgi-params-configmap ssl-prefer-server-ciphers
             """, .unneeded
         ),
-        ("auth-cache-key auth-cache-duration", .lost("the service is asked about every request")),
-        ("auth-method", .lost("the service is asked by GET")),
-        ("auth-always-set-cookie", .lost("clients get the service's cookies with every answer")),
-        ("auth-request-redirect auth-signin-redirect-param", .lost("the sign-in is told the wanted page by rd")),
+        ("auth-cache-key auth-cache-duration", .lost("the auth service is called for every request")),
+        ("auth-method", .lost("the auth service is called with GET")),
+        ("auth-always-set-cookie", .lost("the auth service's cookies are sent with every response")),
+        ("auth-request-redirect auth-signin-redirect-param", .lost("the return URL is passed in the rd parameter")),
         ("enable-custom-http-errors", .lost("custom-http-errors names the statuses that are replaced")),
-        ("custom-headers", .lost("answers lack these fields; set them by more_set_headers in configuration-snippet")),
-        ("limit-rate limit-rate-after", .lost("answers are sent as fast as clients read")),
-        ("mirror-host", .lost("copies have the Host of the request")),
-        ("mirror-request-body", .lostIfOff("copies have the body of the request")),
+        ("custom-headers", .lost("these headers are not set; use more_set_headers in configuration-snippet")),
+        ("limit-rate limit-rate-after", .lost("response bandwidth is not limited")),
+        ("mirror-host", .lost("mirrored requests keep the original Host")),
+        ("mirror-request-body", .lostIfOff("mirrored requests include the body")),
         ("proxy-next-upstream-timeout", .lost("retries are limited by their number")),
-        ("proxy-ssl-ciphers", .lost("backends get the usual suites")),
-        ("ssl-ciphers", .lost("the suites are those of the listener")),
+        ("proxy-ssl-ciphers", .lost("the default cipher suites are used")),
+        ("ssl-ciphers", .lost("the listener's cipher suites are used")),
         ("session-cookie-conditional-samesite-none", .lost("all browsers get the same cookie")),
-        ("upstream-hash-by-subset upstream-hash-by-subset-size", .lost("a key leads to one backend")),
-        ("enable-access-log", .lostIfOff("the section log says what is logged")),
+        ("upstream-hash-by-subset upstream-hash-by-subset-size", .lost("each key maps to one backend")),
+        ("enable-access-log", .lostIfOff("logging is configured in the log section")),
         (
             """
             opentelemetry-operation-name opentelemetry-trust-incoming-span enable-opentracing opentracing-trust-incoming-span
-            """, .lost("the section traces says what is traced")
+            """, .lost("tracing is configured in the traces section")
         ),
         ("stream-snippet", .lost("TCP and UDP need listeners in the node's own configuration")),
         (
             "enable-modsecurity modsecurity-snippet",
-            .closes("Apus has no ModSecurity; remove it if the site may go without")
+            .closes("Apus has no ModSecurity; remove it if the site can run without it")
         ),
-        ("auth-snippet auth-proxy-set-headers", .closes("the service would be asked something else; remove it")),
-        ("ssl-passthrough", .closes("TLS ends at the node; use a listener with protocol: tcp, or backend-protocol")),
+        ("auth-snippet auth-proxy-set-headers", .closes("custom auth requests are not supported; remove it")),
+        ("ssl-passthrough", .closes("Apus terminates TLS; use a listener with protocol: tcp, or backend-protocol")),
     ]
 }

@@ -1,26 +1,26 @@
 import ApusConfiguration
 import Base
 
-/// Knows which Ingresses have which host and path, and so what each has to know of the others, and whom a change of one concerns.
+/// Indexes Ingresses by host and path, to find how they interact and which ones a change affects.
 struct HostBook: Sendable {
-    /// A host, and the text of a path or the path and query of a URL.
+    /// A host with an Ingress path, or with a URL's path and query.
     private struct Place: Hashable {
         let host: String
         let path: String
     }
 
-    /// Bytes of the longest path and query for which another Ingress is looked for, prefix by prefix.
+    /// The maximum length in bytes of a URL target for longest-prefix lookups.
     private static let targetMax = 2_048
 
     private let source: KubernetesSource
     private let defaults: IngressDefaults
     private var hosts: [String: IngressHost] = [:]
-    /// The Ingresses that may serve a path, and the canaries for it; the oldest first.
+    /// The primary and canary Ingresses for each path, oldest first.
     private var mains: [Place: [ServedIngress]] = [:]
     private var canaries: [Place: [ServedIngress]] = [:]
-    /// By the host and then the target of a URL, the keys of the Ingresses that ask there who gets in.
+    /// The keys of the Ingresses that use an auth URL, by its host and then its target.
     private var askers: [String: [String: Set<String>]] = [:]
-    /// The hosts whose uses have changed since the last ``settle()``.
+    /// The hosts that changed since the last ``recompute()``.
     private var changed: Set<String> = []
 
     init(source: KubernetesSource, defaults: IngressDefaults) { (self.source, self.defaults) = (source, defaults) }
@@ -62,12 +62,12 @@ struct HostBook: Sendable {
         if askers[url.host]?.isEmpty == true { askers[url.host] = nil }
     }
 
-    /// Keys of the Ingresses to which one matters by its paths: its canaries, those whose canary it is, and those that ask it.
+    /// The keys of an Ingress's canaries or primaries, and of Ingresses whose auth URL it serves.
     func neighbours(of served: ServedIngress) -> [String] {
         Self.places(of: served).flatMap { place in
             let asking = (askers[place.host] ?? [:]).filter { target, _ in
                 guard target.hasPrefix(place.path) else { return false }
-                // Where a longer path of its namespace takes the URL, this one does not matter.
+                // Ignore this path if a longer one in the same namespace matches the URL.
                 let longest = longestPath(for: Place(host: place.host, path: target), in: served.namespace)
                 return longest?.path.text.count ?? 0 <= place.path.count
             }
@@ -75,7 +75,9 @@ struct HostBook: Sendable {
         }
     }
 
-    /// Finds out what holds for the hosts that have changed; returns the keys of the Ingresses for which that is something else now.
+    /// Recomputes the summaries of changed hosts.
+    ///
+    /// Returns the keys of the affected Ingresses.
     mutating func settle() -> Set<String> {
         var (concerned, others) = (Set<String>(), changed.filter { !$0.hasPrefix("*") })
         var wildcards: Set<String> = []
@@ -119,30 +121,30 @@ struct HostBook: Sendable {
             + Set(served.furtherHosts).map { ($0, IngressHost.Use($0, by: served, isAlias: true)) }
     }
 
-    /// Its paths; a default backend may serve the root of each of its hosts.
+    /// The Ingress's paths, plus the root of each host if it has a default backend.
     private static func places(of served: ServedIngress) -> Set<Place> {
         let roots = served.hasDefaultBackend && !served.isCanary ? served.hosts.map { Place(host: $0, path: "/") } : []
         return Set(served.paths.map { Place(host: $0.host, path: $0.text) } + roots)
     }
 
-    /// The host and the target at which an Ingress asks who gets in; nil for none.
+    /// The host and target of the Ingress's auth URL, if any.
     private func askedURL(of served: ServedIngress) -> Place? {
         served.authService(defaults: defaults).map {
             Place(host: $0.isOwnHost ? served.hosts[0] : $0.host, path: $0.target)
         }
     }
 
-    // MARK: As of the last `settle()`
+    // MARK: Queries, valid after `recompute()`
 
-    /// The namespace that keeps a host to itself; nil where this one may use it.
+    /// The other namespace that owns the host exclusively, or nil if this namespace may use it.
     private func otherOwner(of host: String, than namespace: String) -> String? {
         let owner = source.hasExclusiveHosts ? hosts[host]?.summary.owner : nil
         return owner == namespace ? nil : owner
     }
 
-    /// All but Services and Secrets.
+    /// The translation context of an Ingress, except for Services and Secrets.
     ///
-    /// `hasWiderRoutes`: Whether routes for all hosts or for a wildcard exist.
+    /// `hasWildcardRoutes`: Whether any catch-all or wildcard routes exist.
     func surroundings(of served: ServedIngress, hasWiderRoutes: Bool) -> IngressSurroundings {
         var surroundings = IngressSurroundings(served: served, defaults: defaults)
         guard !served.isCanary else {
@@ -167,7 +169,7 @@ struct HostBook: Sendable {
         return surroundings
     }
 
-    /// The oldest Ingress of a namespace that has a path, and may use its host.
+    /// The oldest Ingress in the namespace that has the path and may use its host.
     private func path(at place: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)? {
         guard let all = mains[place], otherOwner(of: place.host, than: namespace) == nil else { return nil }
         for served in all where served.namespace == namespace {
@@ -179,7 +181,7 @@ struct HostBook: Sendable {
         return nil
     }
 
-    /// The longest path of a namespace that a URL begins with.
+    /// The longest path in the namespace that is a prefix of the URL.
     private func longestPath(for url: Place, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
     {
         guard url.path.utf8.count <= Self.targetMax else { return nil }
@@ -191,10 +193,10 @@ struct HostBook: Sendable {
         return nil
     }
 
-    /// The Service that an Ingress has for a URL, where `served` may use that and gets there by the same path.
+    /// The Service behind a URL, if `served` may use it and its Ingress forwards requests unchanged.
     private func service(at url: Place, for served: ServedIngress) -> ServicePort? {
         guard let owner = hosts[url.host]?.summary.owner else { return nil }
-        // Whoever else has a path of that host must not decide who gets in.
+        // Other namespaces with a path on that host must not be able to hijack authentication.
         let namespace = served.authURL == nil || source.allows(url.host) ? owner : served.namespace
         guard let (other, path) = longestPath(for: url, in: namespace), other.key != served.key,
             other.passesRequestsUnchanged, let service = path.backend.service
@@ -204,10 +206,10 @@ struct HostBook: Sendable {
 }
 
 extension ServedIngress {
-    /// Its path with the same host and text as another Ingress's.
+    /// This Ingress's path that equals a path of another Ingress.
     func path(like other: Path) -> Path? { paths.first { $0.host == other.host && $0.text == other.text } }
 
-    /// Whether its backends get plain HTTP with the path that was asked for, from everybody.
+    /// Whether requests reach the backends over plain HTTP, without rewriting or authentication.
     fileprivate var passesRequestsUnchanged: Bool {
         let annotations = ingress.metadata.annotations ?? [:]
         return ["rewrite-target", "backend-protocol", "auth-url", "auth-type"].allSatisfy {

@@ -1,37 +1,39 @@
 import ApusConfiguration
 import Base
 
-/// Reads the annotations of ingress-nginx on one Ingress, and collects what its author has to be told.
+/// Parses the ingress-nginx annotations of one Ingress and collects errors and warnings.
 final class IngressAnnotations {
     static let prefix = "nginx.ingress.kubernetes.io/"
     static let classKey = "kubernetes.io/ingress.class"
-    /// Beginnings of annotations that look as if ingress-nginx read them.
+    /// Prefixes of similar annotations that ingress-nginx does not read.
     private static let foreignPrefixes = ["ingress.kubernetes.io/", "nginx.org/"]
 
     private let origin: String
     private let all: [String: String]
-    /// What the ConfigMap says where an annotation does not.
+    /// Defaults from the ConfigMap.
     private let defaults: [String: String]
     private(set) var faults: [PartFault] = []
-    /// Whether a rule for who gets in cannot be applied, so that no route may open.
+    /// Whether all routes are disabled because an access rule cannot be applied.
     private(set) var isClosed = false
 
     init(_ all: [String: String], of origin: String, defaults: [String: String]) {
         (self.all, self.origin, self.defaults) = (all, origin, defaults)
     }
 
-    /// Whether an annotation is of any use to a controller of Ingresses.
+    /// Whether an annotation is relevant to an Ingress controller.
     static func isForControllers(_ key: String) -> Bool {
         key == classKey || key.hasPrefix(prefix) || foreignPrefixes.contains(where: key.hasPrefix)
             || key.hasPrefix("cert-manager.io/") || key == "kubernetes.io/tls-acme"
     }
 
-    /// The annotation alone, whatever the ConfigMap says; nil for an empty one.
+    /// The annotation's value, ignoring the ConfigMap.
+    ///
+    /// Nil if it is missing or empty.
     func own(_ name: String) -> String? { (all[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 } }
 
     subscript(name: String) -> String? { own(name) ?? defaults[name] }
 
-    /// As Go reads it.
+    /// Parses a boolean like Go's `strconv.ParseBool`.
     static func truth(_ text: String?) -> Bool? {
         switch text?.trimmed {
         case "1", "t", "T", "true", "TRUE", "True": true
@@ -48,29 +50,33 @@ final class IngressAnnotations {
         }
     }
 
-    /// The values between commas; empty where there is none.
+    /// Parses a comma-separated list.
+    ///
+    /// Empty if the annotation is missing.
     func list(_ name: String) -> [String] {
         self[name]?.split(separator: ",").map(\.trimmed).filter { !$0.isEmpty } ?? []
     }
 
-    /// A value that cannot be read is reported and ignored, as ingress-nginx ignores it.
+    /// Parses a value.
+    ///
+    /// An invalid one is reported, and ignored as in ingress-nginx.
     func read<Value>(_ name: String, expecting expected: String, _ parse: (String) -> Value?) -> Value? {
         guard let text = self[name] else { return nil }
         let value = parse(text)
-        if value == nil { warn(name, "is ignored; write \(expected)") }
+        if value == nil { warn(name, "is ignored; expected \(expected)") }
         return value
     }
 
-    /// `subject`: An annotation, or a field of the Ingress.
+    /// Reports a warning about an annotation or a field of the Ingress.
     func warn(_ subject: String, _ message: String) { note(subject, message, isWarning: true) }
 
-    /// Reports a rule for who gets in that cannot be applied.
+    /// Reports an access rule that cannot be applied, and disables the routes.
     func close(_ subject: String, _ message: String) {
         isClosed = true
-        note(subject, "\(message); until then the routes answer 503", isWarning: false)
+        note(subject, "\(message); until then the routes return 503", isWarning: false)
     }
 
-    /// Reports something that is left out, while the rest is served.
+    /// Reports an error that affects only part of the Ingress.
     func refuse(_ subject: String, _ message: String) { note(subject, message, isWarning: false) }
 
     private func note(_ subject: String, _ message: String, isWarning: Bool) {
@@ -83,7 +89,7 @@ final class IngressAnnotations {
         if faults.count < 64, !faults.contains(fault) { faults.append(fault) }
     }
 
-    /// Reports all annotations that have no effect here, and those that never had any.
+    /// Reports unsupported and unknown annotations.
     func review() {
         for (key, value) in all.sorted(by: { $0.key < $1.key }) {
             if Self.foreignPrefixes.contains(where: key.hasPrefix) {
@@ -98,8 +104,8 @@ final class IngressAnnotations {
             case .lostIfOff(let consequence): if isOff { warn(name, "has no effect: \(consequence)") }
             case .closes(let remedy): if !isOff { close(name, remedy) }
             case nil:
-                let hint = name.contains("limit") ? "; nobody is limited, unless you write limit-rps or limit-rpm" : ""
-                warn(name, "is no annotation of ingress-nginx, and has no effect there or here\(hint)")
+                let hint = name.contains("limit") ? "; no limit applies unless you set limit-rps or limit-rpm" : ""
+                warn(name, "is not an ingress-nginx annotation and has no effect\(hint)")
             }
         }
     }

@@ -2,9 +2,9 @@ import ApusConfiguration
 import Base
 import Import
 
-/// What the ConfigMap of ingress-nginx says for all Ingresses.
+/// The defaults for all Ingresses from the ingress-nginx ConfigMap.
 struct IngressDefaults: Equatable, Sendable {
-    /// Keys that say what the annotation of the same name says, for Ingresses without it.
+    /// Keys that provide the default for the annotation of the same name.
     private static let annotations: Set<String> = [
         "proxy-body-size", "proxy-connect-timeout", "proxy-read-timeout", "proxy-send-timeout",
         "proxy-request-buffering",
@@ -20,18 +20,18 @@ struct IngressDefaults: Equatable, Sendable {
     private static let fronts: Set<String> = [
         "use-forwarded-headers", "enable-real-ip", "use-proxy-protocol", "proxy-real-ip-cidr",
     ]
-    /// Keys that say nothing that anybody would miss.
+    /// Keys that are safe to ignore.
     private static let unneeded: Set<String> = [
         "allow-snippet-annotations", "annotations-risk-level", "strict-validate-path-type",
         "compute-full-forwarded-for",
         "server-tokens", "proxy-buffer-size", "proxy-buffers-number", "proxy-buffering", "client-body-buffer-size",
         "enable-underscores-in-headers", "worker-processes",
     ]
-    /// Keys by which an operator keeps clients out, and that cannot be applied.
+    /// Access restrictions that Apus cannot apply.
     private static let guards: Set<String> = [
         "enable-modsecurity", "block-user-agents", "block-referers", "global-auth-snippet",
     ]
-    /// Where the node's own configuration says what a key says.
+    /// The equivalent apus.yaml setting for each key.
     private static let fileKeys = [
         "ssl-protocols": "tls.minimum_version of the listener", "ssl-ciphers": "tls.ciphers of the listener",
         "keep-alive": "timeouts.idle of the listener", "use-http2": "http2 of the listener",
@@ -41,7 +41,7 @@ struct IngressDefaults: Equatable, Sendable {
 
     /// The keys that the translation of an Ingress reads.
     private(set) var values: [String: String] = [:]
-    /// A key that keeps clients out of all sites, and cannot be applied.
+    /// An unsupported key that restricts access to all sites, if any.
     private(set) var closingKey: String?
 
     init() {}
@@ -58,14 +58,14 @@ struct IngressDefaults: Equatable, Sendable {
             ? NginxFragment.snippet(value)?.restrictsAccess ?? true : guards.contains(key)
     }
 
-    /// What a ConfigMap says of the listeners, and what its author has to be told.
+    /// The listener settings from a ConfigMap, with its errors and warnings.
     static func part(of map: ConfigMap, listeners: [String]) -> (part: ConfigurationPart, faults: [PartFault]) {
         let (data, origin) = (map.data ?? [:], "configmap \(map.metadata.key)")
         let reader = IngressAnnotations([:], of: origin, defaults: data)
         for key in data.keys.sorted()
         where ![annotations, others, fronts, unneeded].contains(where: { $0.contains(key) }) {
             if restricts(key, data[key] ?? "") {
-                reader.close(key, "keeps clients out in a way that Apus does not have; remove it")
+                reader.close(key, "is an unsupported access restriction; remove it")
             } else {
                 reader.warn(key, "has no effect" + (fileKeys[key].map { "; set \($0) in apus.yaml" } ?? ""))
             }

@@ -1,11 +1,11 @@
 import Base
 
-/// The Ingresses that name one host, canaries apart, and what they say of it together.
+/// The non-canary Ingresses that share a host, and their combined settings.
 struct IngressHost: Sendable {
-    /// That an Ingress names the host.
+    /// An Ingress's claim on the host.
     struct Use: Comparable {
         let served: ServedIngress
-        /// Whether it does so by an annotation, and not by a rule.
+        /// Whether the claim comes from an annotation instead of a rule.
         let isAlias: Bool
         let hasTLS: Bool
         let hasRoot: Bool
@@ -15,27 +15,28 @@ struct IngressHost: Sendable {
             hasRoot = served.paths.contains { $0.host == (isAlias ? served.hosts[0] : host) && $0.isRoot }
         }
 
-        /// A rule goes before an alias, however old that is.
+        /// Rules precede aliases, regardless of age.
         static func < (one: Self, other: Self) -> Bool {
             one.isAlias == other.isAlias ? one.served.isOlder(than: other.served) : other.isAlias
         }
     }
 
-    /// What holds for the whole host.
+    /// The host-wide settings.
     struct Summary: Equatable {
-        /// The first use that is allowed; nil where none is.
+        /// The first permitted claim, if any.
         var first: Use?
-        /// The namespace that alone may say what holds for the whole host: that of the first use, or of a wildcard that keeps it.
+        /// The namespace that controls host-wide settings: that of the first claim, or of an exclusive wildcard.
         var owner: String?
-        /// The oldest Ingresses there with `tls` for it, with a restriction of it that cannot be applied, and with a `defaultBackend`.
+        /// The owner's oldest Ingresses with `tls`, with an unsupported host-wide restriction, and with a
+        /// `defaultBackend`.
         var secured: ServedIngress?
         var closed: ServedIngress?
         var fallback: ServedIngress?
-        /// The namespaces of the Ingresses that make its paths expressions.
+        /// The namespaces whose Ingresses turn the host's paths into regexes.
         var expressionUsers: Set<String> = []
         var hasRoot = false
 
-        /// As much of it as matters to one Ingress, so that few are translated again when it changes.
+        /// Only the details that affect one Ingress, so that a change retranslates few Ingresses.
         func facts(for served: ServedIngress, hasTLS: Bool) -> HostFacts {
             HostFacts(
                 isFirst: first?.served.key == served.key,
@@ -52,19 +53,20 @@ struct IngressHost: Sendable {
         }
     }
 
-    /// In their order.
+    /// The claims in order of precedence.
     private(set) var uses: [Use] = []
     /// As of the last ``summarize(isExclusive:wildcard:)``.
     private(set) var summary = Summary()
 
     mutating func insert(_ use: Use) { uses.insert(use, at: uses.partitionPoint { use < $0 }) }
 
-    /// Removes a use that is there.
+    /// Removes a claim, which must be present.
     mutating func remove(_ use: Use) { uses.remove(at: uses.partitionPoint { use <= $0 }) }
 
-    /// Brings the summary up to date.
+    /// Updates the summary.
     ///
-    /// `isExclusive`: Whether one namespace keeps the host to itself. `wildcard`: The first use of the wildcard above it.
+    /// `isExclusive`: Whether only one namespace may use the host. `wildcard`: The first claim on the covering
+    /// wildcard.
     mutating func summarize(isExclusive: Bool, wildcard: Use?) {
         var summary = Summary()
         if isExclusive, let wildcard, let first = uses.first, wildcard < first {
@@ -89,23 +91,23 @@ struct IngressHost: Sendable {
     }
 }
 
-/// What one Ingress has to know of a host that it shares with others.
+/// The state of a shared host, as it affects one Ingress.
 struct HostFacts: Equatable, Sendable {
-    /// Whether it is the oldest of them.
+    /// Whether this Ingress is the oldest on the host.
     var isFirst: Bool
-    /// The other namespace that had the host first, so that its own `tls` does not count; nil for none.
+    /// The namespace that claimed the host first, if that overrides this Ingress's `tls`.
     var ownerOfTLS: String?
-    /// Whether any has `tls` for it, and whether that of this one counts.
+    /// Whether any Ingress has `tls` for the host, and whether this one provides the certificate.
     var isSecured: Bool
     var hasCertificate: Bool
     /// The key of an Ingress whose restriction of the whole host cannot be applied.
     var closer: String?
-    /// Whether any has a `defaultBackend`, and whether that of this one counts.
+    /// Whether any Ingress has a `defaultBackend`, and whether this one's is used.
     var hasFallback: Bool
     var isFallback: Bool
-    /// Whether any makes its paths expressions, and whether one of its own namespace does.
+    /// Whether any Ingress enables regex paths, and whether one in this namespace does.
     var hasExpressions: Bool
     var hasOwnExpressions: Bool
-    /// Whether a path takes all its requests.
+    /// Whether the host has a catch-all path.
     var hasRoot: Bool
 }

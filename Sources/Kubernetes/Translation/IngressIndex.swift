@@ -1,17 +1,17 @@
 /// Finds the Ingresses whose translation depends on a Service or a Secret.
 struct IngressIndex: Sendable {
-    /// By its key.
+    /// A Service or Secret, identified by key.
     enum Subject: Hashable, Sendable {
         case service(String)
         case secret(String)
     }
 
-    /// Keys of Ingresses.
+    /// The keys of the Ingresses that use each dependency.
     private var dependents: [Subject: Set<String>] = [:]
     /// How many Ingresses have routes for a wildcard or for all hosts.
     private var widerCount = 0
 
-    /// See ``IngressSurroundings/hasWiderRoutes``.
+    /// Whether any catch-all or wildcard routes exist.
     var hasWiderRoutes: Bool { widerCount > 0 }
 
     mutating func add(_ served: ServedIngress) {

@@ -1,24 +1,24 @@
 package import ApusConfiguration
 import FoundationEssentials
 
-/// Tells what Ingresses in manifests would lose under Apus, before any server is asked.
+/// Checks Ingress manifests offline for features that Apus does not support.
 package struct IngressReview {
     package struct Finding: Equatable {
         /// `NAMESPACE/NAME`.
         package var name: String
-        /// Empty where it means the same.
+        /// Empty if the Ingress is fully supported.
         package var faults: [PartFault]
     }
 
     private var objects = KnownObjects()
-    /// Ingresses that are not looked at, each with the reason.
+    /// Skipped Ingresses, with the reason for each.
     private var others: [String: String] = [:]
 
     package init() {}
 
-    /// Adds the Ingresses of a file of YAML or JSON with any number of documents; lists are looked into.
+    /// Adds the Ingresses from a multi-document YAML or JSON file, including those in lists.
     ///
-    /// - Returns: Why documents cannot be read, each in one line.
+    /// - Returns: One error line per unparsable document.
     package mutating func read(_ bytes: [UInt8], file: String) -> [String] {
         var (errors, lines, start) = ([String](), [Substring](), 0)
         for (number, line) in (Document.text(of: bytes) + "\n---").split(
@@ -48,33 +48,33 @@ package struct IngressReview {
         let metadata = document["metadata"]
         let key = "\(metadata?["namespace"]?.text ?? "default")/\(metadata?["name"]?.text ?? "")"
         guard document["apiVersion"]?.text == "networking.k8s.io/v1" else {
-            others[key] = "has a version that API servers refuse; write it for networking.k8s.io/v1"
+            others[key] = "has an unsupported apiVersion; use networking.k8s.io/v1"
             return
         }
         guard let json = try? JSONEncoder().encode(Manifest(document: document)),
             var ingress = try? JSONDecoder().decode(Ingress.self, from: json)
         else {
-            others[key] = "is no Ingress that an API server would accept; see kubectl explain ingress"
+            others[key] = "is not a valid Ingress; see kubectl explain ingress"
             return
         }
         let name = ingress.spec.ingressClassName ?? ingress.metadata.annotations?[IngressAnnotations.classKey]
         if let name, !name.contains("nginx") {
-            others[key] = "is of the class \(name), and stays with the controller of that"
+            others[key] = "has the class \(name), which belongs to another controller"
             return
         }
-        // Which of nginx's classes it has is the operator's business.
+        // Treat every nginx class as served.
         ingress.spec.ingressClassName = KubernetesSource(listeners: []).className
         objects.ingresses[key] = ingress
     }
 
-    /// One for each Ingress, by their names.
+    /// One finding per Ingress, sorted by name.
     ///
-    /// `checkRegex`: Gives what is wrong with a PCRE2 expression.
+    /// `checkRegex`: Returns the error in a PCRE2 regex, if any.
     package func findings(checkRegex: @escaping @Sendable (String) -> String?) -> [Finding] {
         let text = "{listeners: {web: {address: '0.0.0.0:80'}}, kubernetes: {listener: web}}"
         guard let file = try? Configuration.load(yaml: text, file: "", checkRegex: checkRegex),
             let source = file.kubernetes
-        else { preconditionFailure("the least configuration for Kubernetes is refused") }
+        else { preconditionFailure("the minimal Kubernetes configuration is invalid") }
         var (translator, merger) = (IngressTranslator(source, knowsAll: false, checkRegex: checkRegex), PartMerger())
         var outcome = Translation()
         let (changes, listeners) = (ObjectChanges(concernAll: true), IngressSite.Listener.all(of: file))
@@ -101,7 +101,7 @@ extension IngressSite.Listener {
     }
 }
 
-/// A document of a manifest as the API server would send it.
+/// Encodes a manifest as the API server would send it.
 private struct Manifest: Encodable {
     let document: Document
     var isNumber = false

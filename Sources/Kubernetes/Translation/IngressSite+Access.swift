@@ -2,23 +2,25 @@ import ApusConfiguration
 import Base
 import Import
 
-/// Who gets in at the routes of an Ingress, and how often.
+/// The access rules and rate limits of an Ingress.
 struct IngressAccess {
-    /// Networks that are refused.
+    /// The denied networks.
     var denied: [Setting] = []
-    /// Networks outside of which everybody is refused; empty for no such rule.
+    /// The only networks allowed.
+    ///
+    /// Empty for no restriction.
     var allowed: [Setting] = []
-    /// The key of a route by which clients prove who they are.
+    /// The route's authentication setting.
     var proof = Settings()
-    /// Whether the ConfigMap asks for that proof, and not the Ingress.
+    /// Whether authentication comes from the ConfigMap instead of the Ingress.
     var isProofGlobal = false
-    /// Whether either of both will do: an allowed address, or the proof.
+    /// Whether either an allowed address or valid credentials are sufficient.
     var acceptsEither = false
     var limits = Settings()
 
-    /// The routes that apply these rules before others that lead somewhere.
+    /// Applies the access rules to the target routes.
     ///
-    /// `isChallenge`: Whether authorities look there, of whom the ConfigMap asks no proof.
+    /// `isACMEChallenge`: ACME challenge paths are exempt from global authentication.
     func routes(_ targets: [Settings], at match: Settings, isChallenge: Bool) -> [Settings] {
         func refusal(of clients: Setting) -> Settings {
             IngressSite.route(match, ["match": ["client": clients], "respond": ["status": 403]])
@@ -44,7 +46,9 @@ struct IngressAccess {
 }
 
 extension IngressSite {
-    /// Reads all rules about who gets in; one that cannot be applied closes the Ingress.
+    /// Reads all access rules.
+    ///
+    /// One that cannot be applied disables the Ingress.
     func access() -> IngressAccess {
         var access = IngressAccess()
         access.denied = networks("denylist-source-range") + networks("block-cidrs")
@@ -55,13 +59,13 @@ extension IngressSite {
         access.isProofGlobal = served.authURL == nil && access.proof.isEmpty
         access.proof["forward_auth"] = service
         if access.proof.entries.count > 1 {
-            annotations.close("auth-type", "a route asks for a password or a service, not both; remove one")
+            annotations.close("auth-type", "basic and external authentication cannot be combined; remove one")
         }
         access.limits = limits
         for name in ["configuration-snippet", "server-snippet"] {
             guard let text = annotations[name] else { continue }
             guard let snippet = NginxFragment.snippet(text) else {
-                annotations.close(name, "cannot be read as directives of nginx; correct or remove it")
+                annotations.close(name, "is not valid nginx syntax; correct or remove it")
                 continue
             }
             guard snippet.restrictsAccess else { continue }
@@ -69,7 +73,7 @@ extension IngressSite {
             annotations.close(name, "may restrict access by \(lost), which is not applied; use annotations instead")
         }
         if ServedIngress.needsClientCertificates(annotations) {
-            annotations.close("auth-tls-secret", "only a listener can ask clients for certificates; remove it")
+            annotations.close("auth-tls-secret", "client certificates can only be required per listener; remove it")
         }
         if let key = surroundings.defaults.closingKey {
             annotations.close("configmap", "its key \(key) cannot be applied; have the node's operator remove it")
@@ -81,14 +85,14 @@ extension IngressSite {
     private func networks(_ name: String) -> [Setting] {
         annotations.list(name).compactMap { text in
             guard let network = Self.network(text) else {
-                annotations.close(name, "\(text) is no address and no network such as 10.0.0.0/8; correct it")
+                annotations.close(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
                 return nil
             }
             return .text(network)
         }
     }
 
-    /// A network as Apus wants it, without bits of a host; nil for other text.
+    /// A CIDR with its host bits cleared, or nil if it is invalid.
     private static func network(_ text: String) -> String? {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count <= 2, let address = ScopedAddress(String(parts[0])), address.zone.isEmpty else { return nil }
@@ -98,7 +102,7 @@ extension IngressSite {
         return ScopedAddress(bytes: bytes).map { "\($0.text)/\(length)" }
     }
 
-    /// Whether an annotation names a Secret of the Ingress's own namespace; another one closes the Ingress.
+    /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
     func isOwnSecret(_ name: String, of annotation: String) -> Bool {
         let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
         if !isOwn { annotations.close(annotation, "names another namespace; copy the Secret into this one") }
@@ -132,7 +136,7 @@ extension IngressSite {
         return .mapping(keys)
     }
 
-    /// `forward_auth`.
+    /// The `forward_auth` setting from `auth-url`.
     private var service: Setting? {
         let isGlobal = served.authURL == nil
         let prefix = isGlobal ? "global-" : ""
@@ -150,8 +154,8 @@ extension IngressSite {
             if ports["auth"] == nil { keys["host"] = .text(url.host) }
         }
         guard keys["pool"] != nil else {
-            let remedy = "name a Service here, or have the node's operator put the host into external_hosts"
-            annotations.close(prefix + "auth-url", "leads out of this namespace; \(remedy)")
+            let remedy = "use a Service in this namespace, or ask the operator to add the host to external_hosts"
+            annotations.close(prefix + "auth-url", "points outside this namespace; \(remedy)")
             return nil
         }
         keys["path"] = .text(url.target)
@@ -164,7 +168,7 @@ extension IngressSite {
         return .mapping(keys)
     }
 
-    /// Where people sign in, without the parameter for the way back, which Apus adds.
+    /// The login URL without the `rd` parameter, which Apus adds.
     private static func signIn(_ text: String) -> String? {
         guard let url = ServiceURL(text) else { return nil }
         let parts = (url.isOwnHost ? url.target : text).split(separator: "?", maxSplits: 1)
@@ -180,7 +184,7 @@ extension IngressSite {
             annotations.integer(name, in: 0...1_000_000).flatMap { $0 > 0 ? (count: $0, period: period) : nil }
         }
         if let rate = rates.min(by: { $0.count * $1.period < $1.count * $0.period }) {
-            if rates.count > 1 { annotations.warn("limit-rpm", "and limit-rps are one limit here: the lower one") }
+            if rates.count > 1 { annotations.warn("limit-rpm", "cannot be combined with limit-rps; the lower applies") }
             // nginx lets one more through than its burst.
             let burst = rate.count * (annotations.integer("limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
             limits["rate_limit"] = [
@@ -206,7 +210,7 @@ extension IngressSite {
         guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
         let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)
         guard let window else {
-            annotations.warn("global-rate-limit", "limits nobody; write a global-rate-limit-window such as 1m")
+            annotations.warn("global-rate-limit", "has no effect; set a global-rate-limit-window such as 1m")
             return nil
         }
         var limit = Settings()

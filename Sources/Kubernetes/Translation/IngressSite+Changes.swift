@@ -1,15 +1,15 @@
 import ApusConfiguration
 import Import
 
-/// What an Ingress changes about requests and answers.
+/// Translates the annotations that modify requests and responses.
 extension IngressSite {
-    /// What ingress-nginx tells backends beyond what Apus tells them by itself.
+    /// The headers that ingress-nginx sends in addition to those that Apus sets automatically.
     private static let requestFields: Setting = [
         "set": ["x-real-ip": "${client_ip}", "x-request-id": "${request_id}", "x-forwarded-scheme": "${scheme}"]
     ]
     private static let usualLimits: Setting = ["body_size": "1MiB"]
 
-    /// The keys of all routes that lead to a pool.
+    /// The settings shared by all proxy routes.
     func forwarding() -> Settings {
         checkProtocol()
         var route = Settings()
@@ -37,7 +37,7 @@ extension IngressSite {
             if route["mirror"] == nil {
                 annotations.warn(
                     "mirror-target",
-                    "is ignored; write http://SERVICE.\(served.namespace).svc$request_uri"
+                    "is ignored; expected http://SERVICE.\(served.namespace).svc$request_uri"
                 )
             }
         }
@@ -57,19 +57,19 @@ extension IngressSite {
     }
 
     private func template(_ name: String, hasGroups: Bool = false) -> Setting? {
-        annotations.read(name, expecting: "text, and only variables that Apus has a name for") {
+        annotations.read(name, expecting: "text with only supported variables") {
             NginxFragment.template($0, hasGroups: hasGroups && served.usesExpressions).map(Setting.text)
         }
     }
 
     private func addReplacement(_ texts: [String], for key: String, of name: String, to route: inout Settings) {
         guard texts.count == 2, !texts[0].hasPrefix("~"), !texts.joined().contains("$") else {
-            return annotations.warn(name, "is ignored; write two texts, without expressions and variables")
+            return annotations.warn(name, "is ignored; expected two strings without regexes or variables")
         }
         route[["rewrite_back", key, texts[0]]] = .text(texts[1])
     }
 
-    /// The keys by which a path's requests reach backends with another one.
+    /// The rewrite settings for a path, from `rewrite-target`.
     func rewrite(of path: ServedIngress.Path) -> Settings {
         var route = Settings()
         guard let written = annotations["rewrite-target"], written != path.text else { return route }
@@ -84,15 +84,15 @@ extension IngressSite {
         return route
     }
 
-    /// Closes the routes where the target of a rewrite cannot be written: backends would get paths that were kept from them.
+    /// Disables the routes if `rewrite-target` is unsupported, because ignoring it could expose backend paths.
     func checkRewrite() {
         guard let target = annotations["rewrite-target"], NginxFragment.template(target, hasGroups: true) == nil else {
             return
         }
-        annotations.close("rewrite-target", "has a variable that Apus has no name for; use $1 to $9")
+        annotations.close("rewrite-target", "has an unsupported variable; use $1 to $9")
     }
 
-    /// The keys of a route that redirects all requests; nil where the Ingress does not.
+    /// The redirect for all requests, or nil if the Ingress has none.
     var redirect: Settings? {
         for (name, usual) in [("temporal-redirect", 302), ("permanent-redirect", 301), ("rewrite-target", 302)] {
             guard let target = annotations[name], name != "rewrite-target" || target.contains("://") else { continue }
@@ -100,15 +100,15 @@ extension IngressSite {
             if let keys = NginxFragment.redirect(to: target, status: status, hasGroups: served.usesExpressions) {
                 return keys
             }
-            annotations.refuse(name, "has a variable that Apus has no name for, so that the routes answer 503")
+            annotations.refuse(name, "has an unsupported variable, so the routes return 503")
             return Self.closed.settings
         }
         return nil
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// `response_headers` of listeners without TLS and with it.
+    /// The `response_headers` for plaintext and TLS listeners.
     func answerFields() -> (plain: Setting?, secure: Setting?) {
         var fields = Settings()
         for name in ["configuration-snippet", "server-snippet"] {
@@ -120,7 +120,7 @@ extension IngressSite {
         }
         let removed = (fields["remove"]?.elements.compactMap(\.text) ?? []) + annotations.list("hide-headers")
         fields["remove"] = nil
-        // A field that is removed and then added replaces the backend's.
+        // A header that is removed and then added replaces the backend's.
         for name in Set(removed.map { $0.lowercased() }).sorted() where fields[["set", name]] == nil {
             if let value = fields[["add", name]] {
                 (fields[["set", name]], fields[["add", name]]) = (value, nil)
@@ -163,7 +163,7 @@ extension IngressSite {
         ]
         add("headers", "cors-allow-headers", otherwise: usual)
         add("expose_headers", "cors-expose-headers")
-        // No browser keeps it for more than a day.
+        // No browser caches a preflight response for more than a day.
         cors["max_age"] = "\(min(annotations.integer("cors-max-age", in: 0...1 << 31) ?? .max, 7 * 86_400))s"
         return .mapping(cors)
     }

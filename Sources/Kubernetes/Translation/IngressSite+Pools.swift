@@ -1,9 +1,11 @@
 import ApusConfiguration
 import Import
 
-/// Where the requests of an Ingress go: to the endpoints of its Services, and to those of its canary.
+/// Builds the pools for the Services of an Ingress and its canary.
 extension IngressSite {
-    /// The keys of routes that say where a path's requests go; some have further conditions, and the last one has none.
+    /// The route targets for a path.
+    ///
+    /// All but the last have additional conditions.
     func targets(of path: ServedIngress.Path) -> [Setting] {
         guard let main = pool(for: path, choosingBy: annotations) else { return [Self.closed] }
         let canaries = surroundings.canaries.lazy.compactMap { canary in canary.path(like: path).map { (canary, $0) } }
@@ -37,20 +39,20 @@ extension IngressSite {
         var split = Settings()
         split["pools"] = [["pool": main, "weight": "\(total - weight)"], ["pool": other, "weight": "\(weight)"]]
         if annotations["affinity"] == "cookie", rules["affinity-canary-behavior"] != "legacy" {
-            // No client sends this one, so the node gives each a cookie that keeps it on its side.
+            // Clients never send this cookie, so Apus issues one that pins each client to the canary or the primary.
             split["split_key.cookie"] = "apus-canary"
         }
         return targets + [.mapping(split)]
     }
 
-    /// The name of the pool for a path's backend, which is added; nil where that is no Service.
+    /// Adds the pool for a path's backend and returns its name, or nil if the backend is not a Service.
     ///
-    /// `rules`: Say how a backend is chosen, which a canary may say for itself.
+    /// `rules`: The load balancing annotations, which a canary may set separately.
     private func pool(for path: ServedIngress.Path, choosingBy rules: IngressAnnotations, prefix: String = "")
         -> Setting?
     {
         guard let service = path.backend.service else {
-            annotations.refuse("spec.rules", "the backend of \(path.text) is no Service, so that it answers 503")
+            annotations.refuse("spec.rules", "the backend of \(path.text) is not a Service, so it returns 503")
             return nil
         }
         let name = Self.shortened("\(prefix)\(service.name).\(service.port.text)", to: 64)
@@ -70,24 +72,26 @@ extension IngressSite {
         return .text(name)
     }
 
-    /// Says why a Service has no backends, where it cannot have any.
+    /// Reports why a Service cannot have backends, if so.
     private func check(_ wanted: Ingress.Service) {
         guard let services = surroundings.services else { return }
         let subject = "service \(wanted.name)"
         guard let service = services[wanted.name] else {
-            return annotations.warn(subject, "is not in this namespace, so that its requests are answered 503")
+            return annotations.warn(subject, "is not in this namespace, so its requests get 503")
         }
         if let host = service.externalHost {
             guard !source.allows(host) else { return }
-            annotations.refuse(subject, "leads to \(host), which the node's operator has not put into external_hosts")
+            annotations.refuse(subject, "points to \(host), which the operator has not added to external_hosts")
         } else if service.port(wanted.port) == nil {
-            annotations.warn(subject, "has no port \(wanted.port.text), so that its requests are answered 503")
+            annotations.warn(subject, "has no port \(wanted.port.text), so its requests get 503")
         }
     }
 
-    /// Adds the pool of a service that is asked about requests or gets their copies; nil where it may not be used.
+    /// Adds the pool for an auth or mirror service.
     ///
-    /// `isOperators`: Whether the ConfigMap names it, which may name any.
+    /// Returns nil if the host is not permitted.
+    ///
+    /// `isFromOperator`: Whether the URL comes from the ConfigMap, which may name any host.
     func addPool(_ name: String, at url: ServiceURL, isOperators: Bool = false) -> Setting? {
         let isAllowed = isOperators || source.allows(url.host)
         var pool = Settings()
@@ -107,7 +111,7 @@ extension IngressSite {
 
     // MARK: Settings of pools
 
-    /// How backends are spoken to.
+    /// The pool's timeout, retry, protocol and TLS settings.
     private var connections: Settings {
         var pool = Settings()
         pool["timeouts.connect"] = seconds("proxy-connect-timeout") ?? "5s"
@@ -131,7 +135,7 @@ extension IngressSite {
     private var speaksTLS: Bool { ["HTTPS", "GRPCS"].contains(backendProtocol) }
     private var verifiesBackends: Bool { annotations["proxy-ssl-verify"] == "on" }
 
-    /// What the Secret of `proxy-ssl-secret` has; nil without one.
+    /// The client certificate and CAs from `proxy-ssl-secret`, if any.
     var backendTrust: SuppliedTrust? {
         guard let secret = annotations["proxy-ssl-secret"].flatMap({ surroundings.secrets?[$0] }) else { return nil }
         var trust = SuppliedTrust(name: "secret \(secret.metadata.key)")
@@ -143,12 +147,12 @@ extension IngressSite {
         return trust
     }
 
-    /// Reports protocols that Apus does not have, and what is missing for TLS to backends.
+    /// Reports unsupported backend protocols and incomplete backend TLS settings.
     func checkProtocol() {
         if ["FCGI", "AJP"].contains(backendProtocol) {
-            annotations.close("backend-protocol", "Apus speaks HTTP and gRPC to backends; put a web server before them")
+            annotations.close("backend-protocol", "only HTTP and gRPC are supported; put a web server in between")
         } else if !speaksTLS, !["HTTP", "GRPC"].contains(backendProtocol) {
-            annotations.warn("backend-protocol", "is taken for HTTP; write HTTP, HTTPS, GRPC or GRPCS")
+            annotations.warn("backend-protocol", "is treated as HTTP; use HTTP, HTTPS, GRPC or GRPCS")
         }
         guard speaksTLS else {
             if verifiesBackends { annotations.close("proxy-ssl-verify", "needs TLS; set backend-protocol to HTTPS") }
@@ -160,7 +164,7 @@ extension IngressSite {
             }
             annotations.close("proxy-ssl-secret", "the Secret is missing; create it")
         } else if verifiesBackends {
-            annotations.close("proxy-ssl-verify", "has no authority; name a Secret with ca.crt in proxy-ssl-secret")
+            annotations.close("proxy-ssl-verify", "has no CA; name a Secret with ca.crt in proxy-ssl-secret")
         }
     }
 
@@ -173,7 +177,7 @@ extension IngressSite {
         let tries = annotations.integer("proxy-next-upstream-tries", in: 0...1 << 31)
         if reasons == ["off"] || tries == 1 { return "off" }
         var retries = Settings()
-        // 0 is any number of them.
+        // 0 means unlimited.
         retries["attempts"] = tries.map { "\($0 == 0 ? 5 : min($0, 5))" }
         let statuses = reasons.filter { $0.hasPrefix("http_") }.map { Setting.text(String($0.dropFirst(5))) }
         if !statuses.isEmpty { retries["on"] = .list(["connect_failure", "reset"] + statuses) }
@@ -181,7 +185,7 @@ extension IngressSite {
         return retries.isEmpty ? nil : .mapping(retries)
     }
 
-    /// How a backend is chosen: by the requests that all nodes have in flight, unless the Ingress says otherwise.
+    /// The balancing algorithm: cluster-wide least connections, unless annotations override it.
     private static func choice(by rules: IngressAnnotations) -> Settings {
         var pool = Settings()
         pool["algorithm"] = rules["load-balance"] == "round_robin" ? "round_robin" : "least_connections"
@@ -197,7 +201,7 @@ extension IngressSite {
         let path = own.count == 1 && !served.usesExpressions ? own.first : nil
         var cookie = Settings()
         cookie["path"] = .text(rules["session-cookie-path"] ?? path ?? "/")
-        // Without a path of their own, the cookies of two Services would replace each other; Apus names them apart.
+        // Without distinct paths, the cookies of two Services would collide, so let Apus generate distinct names.
         cookie["name"] = (rules["session-cookie-name"] ?? path.map { _ in "INGRESSCOOKIE" }).map(Setting.text)
         cookie["domain"] = rules["session-cookie-domain"].map { .text(String($0.trimmingPrefix("."))) }
         cookie["same_site"] = rules["session-cookie-samesite"].map { .text($0.lowercased()) }

@@ -8,20 +8,20 @@ final class IngressSite {
     struct Listener: Equatable, Sendable {
         var name: String
         var isSecure: Bool
-        /// Whether it has `tls: auto`.
+        /// Whether the listener has `tls: auto`.
         var ordersCertificates = false
     }
 
-    /// Where authorities look for proofs, which ingress-nginx does not redirect to HTTPS.
+    /// The ACME HTTP-01 challenge path, which ingress-nginx does not redirect to HTTPS.
     static let challengePath = "/.well-known/acme-challenge"
 
     let surroundings: IngressSurroundings
     let source: KubernetesSource
     let annotations: IngressAnnotations
     var pools = Settings()
-    /// By pool.
+    /// The Service port of each pool.
     var ports: [String: ServicePort] = [:]
-    /// The pools of the Ingress's own paths that speak TLS.
+    /// The pools for the Ingress's paths that use TLS.
     var securedPools: [String] = []
     private var writtenPaths: [String: String] = [:]
 
@@ -53,7 +53,7 @@ final class IngressSite {
         if annotations.isClosed { (pools, ports) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
         var part = ConfigurationPart(origin: served.origin, created: served.created, settings: settings)
-        // A namespace has no dot, so no two Ingresses have the same.
+        // Namespaces contain no dots, so the scope is unique.
         part.ownScope = Self.shortened("\(served.ingress.metadata.name).\(served.namespace)", to: 128)
         (part.source, part.sharesLimits) = (.kubernetes, true)
         (part.lists, part.writtenPaths) = (ports.mapValues(\.name), writtenPaths)
@@ -64,44 +64,46 @@ final class IngressSite {
         return Contribution(parts: [part], faults: annotations.faults, ports: Array(ports.values))
     }
 
-    /// A name of at most so many bytes, which stays different from those of other texts.
+    /// Truncates a name to `length` bytes, appending a hash to keep it unique.
     static func shortened(_ name: String, to length: Int) -> String {
         guard name.utf8.count > length else { return name }
-        // No name of Kubernetes has an underscore.
+        // Kubernetes names contain no underscore.
         return "\(name.prefix(length - 17))_\(String(Mixing.hash(name), radix: 16))"
     }
 
     // MARK: Routes
 
-    /// A route as listeners without TLS and with it get it; nil for one that does not.
+    /// A route's variants for plaintext and TLS listeners.
+    ///
+    /// Nil omits the route there.
     private typealias Variants = (plain: Settings?, secure: Settings?)
 
     private func routes() -> [Variants] {
         for (host, owner) in surroundings.refusedHosts.sorted(by: { $0.key < $1.key }) {
             let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
-            annotations.refuse("spec.rules", "\(what) to the namespace \(owner), which was there first")
+            annotations.refuse("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
         }
         let rules = RouteRules(access: access(), forwarding: forwarding(), answers: answerFields())
         var routes: [Variants] = []
         for (host, facts) in surroundings.hosts.sorted(by: { $0.key < $1.key }) {
             guard host.isEmpty || Names.isDomain(String(host.trimmingPrefix("*."))) else {
-                annotations.warn("server-alias", "\(host) is left out; write a host or *. and a domain")
+                annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
             }
             if let closer = facts.closer, closer != served.key {
-                annotations.refuse("spec.rules", "\(host) answers 503, since a rule of \(closer) for it is not applied")
+                annotations.refuse("spec.rules", "\(host) returns 503 because a rule of \(closer) cannot be applied")
             }
             routes += self.routes(of: host, facts, by: rules)
         }
         return routes
     }
 
-    /// What the annotations say for all routes.
+    /// The annotation settings shared by all routes.
     private struct RouteRules {
         var access: IngressAccess
-        /// Keys of routes that lead to a pool.
+        /// The settings for proxy routes.
         var forwarding: Settings
-        /// `response_headers` without TLS and with it.
+        /// The `response_headers` for plaintext and TLS listeners.
         var answers: (plain: Setting?, secure: Setting?)
     }
 
@@ -158,7 +160,7 @@ final class IngressSite {
 
     static let closed: Setting = ["respond": ["status": 503, "body": .text(ConfigurationPart.closedText)]]
 
-    /// A route with these conditions, and these keys, which may have further ones.
+    /// Builds a route from a match and settings, which may add further conditions.
     static func route(_ match: Settings, _ keys: Setting) -> Settings {
         var route = match.isEmpty ? Settings() : Settings(entries: [.init(key: "match", value: .mapping(match))])
         route.fill(from: keys.settings)
@@ -177,18 +179,20 @@ final class IngressSite {
     private static func match(_ host: String) -> Settings {
         var match = Settings()
         if !host.isEmpty { match["host"] = .text(host) }
-        // Here a wildcard stands for one label.
+        // An Ingress wildcard matches exactly one label.
         if host.hasPrefix("*.") {
             match["headers.host.regex"] = .text("(?i)[^.]+\(Pattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?")
         }
         return match
     }
 
-    /// Where one Ingress of the host asks for it, all paths are expressions that ignore case, whatever their types are.
+    /// The match for a path.
+    ///
+    /// If any Ingress on the host enables regexes, all paths become case-insensitive regexes.
     private func match(_ path: ServedIngress.Path, in host: Settings, _ facts: HostFacts) -> Settings {
         var match = host
         let asExpression = facts.hasExpressions
-        // Other paths were not written as expressions, and another namespace must not make them wrong ones.
+        // Escape paths not written as regexes, so that another namespace cannot make them invalid.
         let isWritten = served.usesExpressions || path.kind == .beginning && facts.hasOwnExpressions
         let body = isWritten ? path.text : Pattern.escaped(path.text)
         if asExpression || path.kind == .beginning && !path.isRoot {
@@ -226,7 +230,7 @@ final class IngressSite {
                 part.orderedHosts?.append(host)
             } else if let name = tls.secretName {
                 let message = "the Secret \(name) is missing or has no tls.crt and tls.key"
-                annotations.warn("spec.tls", "\(message); the default certificate is shown meanwhile")
+                annotations.warn("spec.tls", "\(message); the default certificate is served instead")
             }
         }
     }

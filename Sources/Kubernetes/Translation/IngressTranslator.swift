@@ -1,8 +1,8 @@
 import ApusConfiguration
 
-/// Makes parts of the configuration of all Ingresses that are served.
+/// Translates all served Ingresses into configuration fragments.
 ///
-/// It translates only those again that a change concerns.
+/// After a change, only the affected Ingresses are translated again.
 struct IngressTranslator: Sendable {
     private struct Translated: Sendable {
         let served: ServedIngress
@@ -10,11 +10,11 @@ struct IngressTranslator: Sendable {
     }
 
     private let source: KubernetesSource
-    /// Whether Services and Secrets are known, so that one that is not there is missing.
+    /// Whether Services and Secrets are available, so that an unknown one counts as missing.
     private let knowsAll: Bool
-    /// Gives what is wrong with a PCRE2 expression.
+    /// Returns the error in a PCRE2 regex, if any.
     private let checkRegex: @Sendable (String) -> String?
-    /// By key.
+    /// The translated Ingresses by key.
     private var known: [String: Translated] = [:]
     private var index = IngressIndex()
     private var listeners: [IngressSite.Listener] = []
@@ -26,9 +26,9 @@ struct IngressTranslator: Sendable {
         book = HostBook(source: source, defaults: IngressDefaults())
     }
 
-    /// Brings what the Ingresses add up to date.
+    /// Updates the translation.
     ///
-    /// `changes`: Those since the last call. `listeners`: Those that get the routes.
+    /// `changes`: The changes since the last call. `listeners`: The listeners that get the routes.
     mutating func translate(
         _ objects: KnownObjects,
         after changes: ObjectChanges,
@@ -70,7 +70,9 @@ struct IngressTranslator: Sendable {
         return keys.union(objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.home) }.keys)
     }
 
-    /// Notes what an Ingress is now, if it is served; returns what it was and what it is.
+    /// Updates the indexes for an Ingress.
+    ///
+    /// Returns its old and new versions, if served.
     private mutating func update(_ key: String, from objects: KnownObjects, in translation: inout Translation)
         -> [ServedIngress]
     {
@@ -93,7 +95,9 @@ struct IngressTranslator: Sendable {
         return [former?.served, served].compactMap(\.self)
     }
 
-    /// Translates one Ingress; canaries that would close its routes are left out, and told so.
+    /// Translates one Ingress.
+    ///
+    /// Canaries that would invalidate its routes are skipped and reported.
     private func site(of surroundings: IngressSurroundings) -> Contribution {
         let site = IngressSite(surroundings, source: source).translate(for: listeners)
         let names = listeners.map(\.name)
@@ -110,7 +114,7 @@ struct IngressTranslator: Sendable {
         return plain
     }
 
-    /// What the objects add that the node's own configuration names.
+    /// Translates the ConfigMap and default certificate named in the node's configuration.
     private func operatorsParts(_ objects: KnownObjects) -> Contribution {
         var outcome = Contribution()
         if let map = source.configMap.flatMap({ objects.configMaps[$0] }) {
@@ -120,7 +124,7 @@ struct IngressTranslator: Sendable {
         guard let key = source.defaultCertificate else { return outcome }
         let origin = "secret \(key)"
         guard let secret = objects.secrets[key], let chain = secret["tls.crt"], let own = secret["tls.key"] else {
-            let message = "is missing, or has no tls.crt and tls.key; a certificate of the node's own is shown"
+            let message = "is missing, or has no tls.crt and tls.key; a self-signed certificate is served"
             outcome.faults.append(PartFault(origin: origin, path: "", message: message, isWarning: true))
             return outcome
         }
@@ -137,7 +141,7 @@ extension KubernetesSource {
         namespaceSelector == nil || objects.namespaces[namespace] != nil
     }
 
-    /// Whether an Ingress is of the class and in a namespace that are served.
+    /// Whether Apus serves the Ingress's class and namespace.
     fileprivate func serves(_ ingress: Ingress, in objects: KnownObjects) -> Bool {
         guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {

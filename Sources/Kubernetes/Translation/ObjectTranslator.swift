@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// Translates all objects: the Ingresses, and those of Gateway API where the configuration asks for that.
+/// Translates Ingresses and, if enabled, Gateway API objects.
 struct ObjectTranslator: Sendable {
     private var ingresses: IngressTranslator
     private var gateways: GatewayTranslator?
@@ -14,9 +14,9 @@ struct ObjectTranslator: Sendable {
         gateways = GatewayTranslator(source, checks: checks)
     }
 
-    /// What all objects add now.
+    /// Returns the updated translation.
     ///
-    /// `changes`: Those since the last call. `listeners`: Those of the file that get the routes of Ingresses.
+    /// `changes`: The changes since the last call. `listeners`: The configured listeners that serve Ingresses.
     mutating func translate(
         _ objects: KnownObjects,
         after changes: ObjectChanges,

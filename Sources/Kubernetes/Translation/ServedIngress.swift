@@ -2,15 +2,17 @@ import ApusConfiguration
 import Base
 import Import
 
-/// An Ingress of the class that is served, with what others need to know of it; an object, since several tables have it.
+/// A parsed Ingress that Apus serves.
+///
+/// It is a class because several indexes share it.
 final class ServedIngress: Equatable, Sendable {
     /// One path of one host.
     struct Path: Equatable {
         enum Kind: Equatable {
             case exact
-            /// Whole segments.
+            /// A prefix of whole path segments.
             case prefix
-            /// `ImplementationSpecific`: any beginning, as in nginx.
+            /// `ImplementationSpecific`: a plain string prefix, as in nginx.
             case beginning
         }
 
@@ -20,40 +22,42 @@ final class ServedIngress: Equatable, Sendable {
         var kind: Kind
         var backend: Ingress.Backend
 
-        /// Whether it takes all requests of its host.
+        /// Whether the path matches all requests for its host.
         var isRoot: Bool { text == "/" && kind != .exact }
     }
 
-    /// Without its status.
+    /// The Ingress without its status.
     let ingress: Ingress
     /// `NAMESPACE/NAME`.
     let key: String
     let namespace: String
     let created: Int
     let paths: [Path]
-    /// Those of its rules, each once; an empty one stands for all.
+    /// The distinct hosts of the rules.
+    ///
+    /// An empty string matches all hosts.
     let hosts: [String]
-    /// Further names for its first host, which count where no Ingress has a rule for them.
+    /// Aliases of the first host, which apply unless an Ingress has a rule for them.
     let aliases: [String]
-    /// The host that is redirected to its first one: the same with `www.`, or without.
+    /// The first host with `www.` added or removed, which redirects to the first host.
     let twin: String?
     let isCanary: Bool
-    /// Whether it makes all paths of its hosts regular expressions, also those of other Ingresses.
+    /// Whether the Ingress turns all paths on its hosts into regexes, including those of other Ingresses.
     let usesExpressions: Bool
-    /// Whether it restricts access to its whole hosts, in a way that cannot be applied.
+    /// Whether the Ingress has a host-wide access restriction that cannot be applied.
     let closesHosts: Bool
     let hasDefaultBackend: Bool
-    /// The names of the Secrets that it refers to.
+    /// The names of the referenced Secrets.
     let secrets: [String]
-    /// Its own `auth-url`.
+    /// The `auth-url` annotation, ignoring the ConfigMap.
     let authURL: String?
 
     var origin: String { "ingress \(key)" }
-    /// Its aliases and its twin.
+    /// The aliases and the www redirect host.
     var furtherHosts: [String] { aliases + [twin].compactMap(\.self) }
     var allHosts: [String] { hosts + furtherHosts }
 
-    /// The names of the Services that it leads to.
+    /// The names of the backend Services.
     var services: [String] {
         ([ingress.spec.defaultBackend].compactMap(\.self) + paths.map(\.backend)).compactMap { $0.service?.name }
     }
@@ -95,22 +99,24 @@ final class ServedIngress: Equatable, Sendable {
 
     static func == (one: ServedIngress, other: ServedIngress) -> Bool { one === other || one.ingress == other.ingress }
 
-    /// Those of one second are in the order of their keys.
+    /// Compares creation times, breaking ties by key.
     func isOlder(than other: ServedIngress) -> Bool { (created, key) < (other.created, other.key) }
 
     static func needsClientCertificates(_ annotations: IngressAnnotations) -> Bool {
         annotations["auth-tls-secret"] != nil && annotations["auth-tls-verify-client"] != "off"
     }
 
-    /// The key of a Service or Secret that it names, which is always one of its own namespace.
+    /// The key of a referenced Service or Secret, always in the Ingress's namespace.
     func key(of name: String) -> String { name.hasPrefix(namespace + "/") ? name : "\(namespace)/\(name)" }
 
-    /// The service that is asked who gets in; nil for none.
+    /// The external auth service, if any.
     func authService(defaults: IngressDefaults) -> ServiceURL? {
         (authURL ?? defaults.values["global-auth-url"]).flatMap(ServiceURL.init)
     }
 
-    /// Its entry of `tls` for a host; one without hosts is for all.
+    /// The `tls` entry for a host.
+    ///
+    /// An entry without hosts matches all.
     func tls(for host: String) -> Ingress.TLS? {
         guard let entries = ingress.spec.tls, !host.isEmpty else { return nil }
         let wildcard = HostBook.wildcard(above: host)
@@ -119,23 +125,27 @@ final class ServedIngress: Equatable, Sendable {
     }
 }
 
-/// All that the translation of one Ingress depends on.
+/// All inputs to the translation of one Ingress.
 struct IngressSurroundings {
     var served: ServedIngress
-    /// By each host and alias that it may use.
+    /// The state of each host and alias that the Ingress may use.
     var hosts: [String: HostFacts] = [:]
-    /// By each host that it may not use, the namespace that has it.
+    /// The owning namespace of each host that the Ingress may not use.
     var refusedHosts: [String: String] = [:]
-    /// Those of its namespace that have one of its paths, the oldest first.
+    /// The canaries in the same namespace that share a path, oldest first.
     var canaries: [ServedIngress] = []
-    /// Of a canary: whether another Ingress of its namespace has one of its paths.
+    /// For a canary, whether another Ingress in its namespace shares a path.
     var hasMain = false
-    /// By name, what it refers to in its namespace; nil where that is not known, as for a file.
+    /// The referenced Services and Secrets by name.
+    ///
+    /// Nil if unknown, as when reviewing a manifest.
     var services: [String: ServiceObject.Offer]?
     var secrets: [String: Secret]?
-    /// The Service that another Ingress has for the URL of its authentication, where Apus serves that itself.
+    /// The Service behind the auth URL, if Apus serves that URL through another Ingress.
     var authService: ServicePort?
-    /// Whether routes for all hosts or for a wildcard exist, which must not get the unknown paths of its hosts.
+    /// Whether catch-all or wildcard routes exist.
+    ///
+    /// Unmatched paths of these hosts must not fall through to them.
     var hasWiderRoutes = false
     var defaults = IngressDefaults()
 }

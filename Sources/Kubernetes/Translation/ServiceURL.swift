@@ -1,4 +1,4 @@
-/// The URL of a service that is asked about requests, or gets copies of them.
+/// The URL of an auth or mirror service.
 struct ServiceURL: Equatable {
     var isSecure: Bool
     var host: String
@@ -18,7 +18,7 @@ struct ServiceURL: Equatable {
         target = parts.4.map { $0.hasPrefix("?") ? "/\($0)" : String($0) } ?? "/"
     }
 
-    /// Whether it has the host that the client asked for.
+    /// Whether the host is a variable for the request's host.
     var isOwnHost: Bool { ["$host", "$http_host", "$best_http_host"].contains(host) }
 
     /// Whether the host is in the default cluster domain.

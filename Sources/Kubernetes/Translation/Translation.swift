@@ -1,31 +1,33 @@
 import ApusConfiguration
 
-/// What some objects add: one Ingress, all of Gateway API, or those that the node's own configuration names.
+/// The translated output of one Ingress, of all Gateway API objects, or of the operator's objects.
 struct Contribution: Sendable {
     var parts: [ConfigurationPart] = []
     var faults: [PartFault] = []
-    /// What the pools need the backends of.
+    /// The Service ports whose endpoints the pools need.
     var ports: [ServicePort] = []
 }
 
-/// What all objects add; a copy costs little, and shares all that later changes do not concern.
+/// The combined output of all objects.
+///
+/// Copies are cheap and share unchanged data.
 struct Translation: Sendable {
-    /// A port, and how often pools need it.
+    /// A Service port and its reference count.
     struct PortUse: Equatable, Sendable {
         let port: ServicePort
         var count = 0
     }
 
-    /// What has to be kept of a contribution, to take it back.
+    /// Records a contribution's entries, so that they can be removed later.
     struct Receipt: Sendable {
         fileprivate var origins: [String] = []
         fileprivate var ports: [ServicePort] = []
 
-        /// That of none.
+        /// Creates an empty receipt.
         init() {}
     }
 
-    /// Where the faults of a contribution stand among all.
+    /// The sort order of a contribution's errors.
     enum Rank: Comparable, Sendable {
         case operators
         case ingress(PartAge)
@@ -37,21 +39,25 @@ struct Translation: Sendable {
         let faults: [PartFault]
     }
 
-    /// By the names of their lists.
+    /// The ports in use, by backend list name.
     private(set) var ports = ShardedTable<PortUse>()
-    /// Keys of the Ingresses that are served, each by itself.
+    /// The keys of the served Ingresses, each mapped to itself.
     var served = ShardedTable<String>()
-    /// The statuses of the objects of Gateway API, and the changes of the Gateways' Services.
+    /// Pending writes of Gateway API statuses and Gateway Services.
     var writes: [any PendingWrite] = []
     private var parts = PartTable()
-    /// By the name of the contribution.
+    /// The errors by contribution name.
     private var faults = ShardedTable<RankedFaults>()
-    /// Nil after a change of these.
+    /// The cached, sorted errors.
+    ///
+    /// Nil after a change.
     private var listedFaults: [PartFault]?
 
-    /// Puts a contribution in the place of the one that had this name; an empty one stands for none.
+    /// Replaces the contribution with this name.
     ///
-    /// `old`: The receipt of that one, which becomes that of the new one.
+    /// An empty one removes it.
+    ///
+    /// `old`: The previous receipt, which is updated in place.
     mutating func replace(_ old: inout Receipt, by new: Contribution, named name: String, rank: Rank) {
         let kept = Set(new.parts.map(\.origin))
         for origin in old.origins where !kept.contains(origin) { parts[origin] = nil }
@@ -69,7 +75,9 @@ struct Translation: Sendable {
         (old.origins, old.ports) = (new.parts.map(\.origin), new.ports)
     }
 
-    /// Lists the faults, after the last of some changes.
+    /// Sorts the errors.
+    ///
+    /// Call this after a batch of changes.
     mutating func finish() { listedFaults = listedFaults ?? faults.sorted { $0.rank < $1.rank }.flatMap(\.faults) }
 
     /// As of the last ``finish()``.
