@@ -2,19 +2,20 @@ import ApusConfiguration
 import Base
 
 extension Discovery {
-    /// The state of discovery: the lists that pools' backends are made of, the look-ups they need, and the changes not yet
-    /// reported.
+    /// Tracks the lists that provide pools' backends, the lookups that are due, and unreported changes.
     struct StateMachine: Sendable {
-        /// A look-up to begin.
+        /// A lookup to start.
         enum Look: Sendable, Equatable {
             case host(String)
             case service(String)
             case remote(RemotePlace)
-            /// Whether the host answers at its IPv4 or its IPv6 addresses.
+            /// A probe of whether the host is reachable over IPv4 or IPv6.
             case family(Endpoint, [ScopedAddress])
         }
 
-        /// The result of a look-up; `told` is what other members know when it has failed.
+        /// A completed lookup.
+        ///
+        /// If it failed, `fromPeers` has the list from other members.
         enum Answer: Sendable {
             case host(String, NameAnswer<ScopedAddress>, told: AgedList<ScopedAddress>? = nil)
             case service(String, NameAnswer<ServiceRecord>, told: AgedList<ServiceRecord>? = nil)
@@ -28,14 +29,14 @@ extension Discovery {
             case family(Endpoint, NameAnswer<AddressFamily>)
         }
 
-        /// A watched pool and its present backends.
+        /// A watched pool and its current backends.
         private struct Watched {
             var pool: Pool
-            /// Among the pools of the configuration.
+            /// The pool's index in the configuration.
             var index: Int
-            /// Whether it cannot have backends on Unix sockets.
+            /// Whether the pool cannot use Unix socket backends.
             var refusesUnixSockets: Bool
-            /// Operators' additions and removals of its backends.
+            /// Backends that operators added or removed.
             var additions: [BackendAddition] = []
             var backends: [Pool.Backend] = []
             /// The backends that were last reported to the caller; nil for none.
@@ -43,9 +44,9 @@ extension Discovery {
             var omitted: [String] = []
             /// The backends made from hosts with several addresses.
             var expansions: [Endpoint: HostExpansion] = [:]
-            /// Since when its new list of backends has been incomplete, because addresses of some hosts are missing.
+            /// When the new backend list became incomplete because some hosts were unresolved.
             var isPartialSince: ContinuousClock.Instant?
-            /// Whether all lists that it needs were read at some time.
+            /// Whether all required lists were ever loaded.
             var wasComplete = false
             /// When a connection to a backend last failed.
             var failed: ContinuousClock.Instant?
@@ -58,7 +59,7 @@ extension Discovery {
             }
         }
 
-        /// Failed connections of a pool that come sooner after another one are ignored: while all fail, there are many.
+        /// Connection failures closer together than this are ignored, because an outage causes many.
         private static let failuresInterval = Duration.milliseconds(50)
         /// How long a pool keeps its backends while hosts of the new ones are looked up: otherwise it could be empty meanwhile.
         private static let partialPatience = Duration.seconds(3)
@@ -72,7 +73,7 @@ extension Discovery {
         /// Indices of the pools that serve UDP.
         private var forDatagrams: Set<Int> = []
         private var additions: [String: [BackendAddition]] = [:]
-        /// By the name of a supplied list, the pools that are made of it.
+        /// The pools that use each supplied list, by list name.
         private var suppliedPools: [String: [String]] = [:]
         /// Pools whose backends must be composed again, because their lists may have changed.
         private var stale: Set<String> = []
@@ -88,7 +89,9 @@ extension Discovery {
 // MARK: Pools
 
 extension Discovery.StateMachine {
-    /// Watches the pools of a configuration from now on, and no others; it costs as much as these differ from the ones before.
+    /// Switches to the pools of a new configuration.
+    ///
+    /// The cost is proportional to the difference.
     mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
         lists.apply(configuration.resolver)
         let (next, datagrams) = (configuration.pools, configuration.datagramPools)
@@ -108,14 +111,14 @@ extension Discovery.StateMachine {
         (configured, forDatagrams) = (next, datagrams)
         reported.shorten(to: next.count)
         for index in indices { watch(next[index], at: index) }
-        // The caller waits for the first answers and then takes the backends found by then, so they need not be complete.
+        // The caller waits for the first results and takes the backends found by then, even if incomplete.
         for name in stale { pools[name]?.told = nil }
     }
 
     private mutating func watch(_ pool: Pool, at index: Int) {
         for list in pool.suppliedLists { suppliedPools[list, default: []].append(pool.name) }
         let (known, refusesUnixSockets) = (pools[pool.name], pool.needsAddresses || forDatagrams.contains(index))
-        // One that stays as it is becomes stale when its lists change.
+        // An unchanged pool becomes stale only when its lists change.
         if known?.pool != pool || known?.refusesUnixSockets != refusesUnixSockets { stale.insert(pool.name) }
         var watched = known ?? Watched(pool: pool, index: index, refusesUnixSockets: refusesUnixSockets)
         (watched.pool, watched.index, watched.refusesUnixSockets) = (pool, index, refusesUnixSockets)
@@ -133,7 +136,9 @@ extension Discovery.StateMachine {
         }
     }
 
-    /// Replaces lists that the source of pools keeps up to date, by name; nil forgets one.
+    /// Replaces externally supplied backend lists by name.
+    ///
+    /// A nil value removes the list.
     mutating func supply(_ changed: [String: [ListedBackend]?]) {
         for (name, backends) in changed {
             lists.supplied[name] = backends
@@ -141,7 +146,7 @@ extension Discovery.StateMachine {
         }
     }
 
-    /// Returns the configuration that was applied last with the present backends of its pools, which count as reported from then on.
+    /// Returns the last applied configuration with current backends, and marks them as reported.
     mutating func report(_ configuration: Configuration) -> Configuration {
         var concrete = configuration
         for name in changed { _ = report(name) }
@@ -160,7 +165,7 @@ extension Discovery.StateMachine {
     /// A watched pool as it is configured.
     func configuredPool(_ name: String) -> Pool? { pools[name]?.pool }
 
-    /// The backends that a pool would have without operators' decisions; nil for a pool that is not watched.
+    /// A pool's backends without operator overrides, or nil if the pool is not watched.
     func ownBackends(of name: String) -> [Pool.Backend]? {
         pools[name].map { watched in
             Composition(
@@ -172,11 +177,10 @@ extension Discovery.StateMachine {
         }
     }
 
-    /// Whether all backends are up to date and there was an answer for each list.
+    /// Whether all backends are up to date and every list has a lookup result.
     var isSettled: Bool { stale.isEmpty && lists.areKnown }
 
-    /// What keeps pools from having ever been complete: lists that neither this node nor another has read, or the pools themselves while
-    /// these are put together.
+    /// The lists that no node has loaded yet, or the names of pools that are still being composed for the first time.
     var unread: [String] {
         let pools = pools.filter { !$0.value.wasComplete }.keys
         return Set(
@@ -201,7 +205,7 @@ extension Discovery.StateMachine {
     }
 }
 
-// MARK: Look-ups
+// MARK: Lookups
 
 extension Discovery.StateMachine {
     /// The lists that a pool's backends are made from.
@@ -213,9 +217,9 @@ extension Discovery.StateMachine {
         var families: Set<Endpoint> = []
     }
 
-    /// Composes the backends of pools again whose lists have changed.
+    /// Recomposes the pools whose lists changed.
     ///
-    /// - Returns: Backends that are left out of a pool, with the reasons, by pool; each reported once.
+    /// - Returns: Newly omitted backends with the reasons, by pool.
     mutating func compose(at now: ContinuousClock.Instant) -> [String: [String]] {
         var news: [String: [String]] = [:]
         var waiting: Set<String> = []
@@ -250,7 +254,7 @@ extension Discovery.StateMachine {
             }
             if composed.omitted != watched.omitted, !composed.omitted.isEmpty { news[name] = composed.omitted }
             pools[name]?.omitted = composed.omitted
-            // An equal list stays the same memory as the data plane's.
+            // Keep an equal array, so that it shares storage with the data plane's.
             if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
             if composed.backends == watched.told { changed.remove(name) } else { changed.insert(name) }
         }
@@ -266,7 +270,7 @@ extension Discovery.StateMachine {
         lists.families.need(needs.families, for: pool, at: now)
     }
 
-    /// The look-ups to begin now, at most `limit` of each kind.
+    /// The lookups to begin now, at most `limit` of each kind.
     mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Look] {
         let families = lists.families.begin(at: now, limit: limit).map { endpoint -> Look in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
@@ -281,9 +285,11 @@ extension Discovery.StateMachine {
     /// The files to check for changes now.
     mutating func beginFiles(at now: ContinuousClock.Instant) -> [String] { lists.files.begin(at: now, limit: .max) }
 
-    /// Takes in the result of a look-up; `chance`, 0 to 1, spreads the next look-ups over time.
+    /// Records a lookup result.
     ///
-    /// - Returns: News for operators, with the pools that it concerns.
+    /// `jitter`, from 0 to 1, spreads out later lookups.
+    ///
+    /// - Returns: An event to log, with the affected pools.
     mutating func receive(
         _ answer: Answer,
         at now: ContinuousClock.Instant,
@@ -306,7 +312,7 @@ extension Discovery.StateMachine {
             outcome = lists.remote.receive(answer, or: told, for: place, at: now, chance: chance, interval: bounds)
             pools = lists.remote[place]?.pools
         case .family(let endpoint, let answer):
-            // Hosts that do not answer are reported by health checks, not here.
+            // Unreachable hosts are reported by health checks, not here.
             stale.formUnion(lists.families.receive(answer, for: endpoint, at: now, chance: chance).pools)
             return nil
         }
@@ -314,7 +320,7 @@ extension Discovery.StateMachine {
         return outcome.news.map { ($0, pools ?? []) }
     }
 
-    /// Asks for lists at URLs at once, since a reload has changed how they are fetched.
+    /// Refetches URL lists immediately, because a reload changed their settings.
     mutating func hurry(_ places: [RemotePlace], at now: ContinuousClock.Instant) {
         for place in places { lists.remote.hurry(place, at: now) }
     }

@@ -5,40 +5,42 @@ import Synchronization
 
 /// Finds the backends of all pools and keeps them up to date: looks up host names and SRV records, and watches files.
 package final class Discovery: Sendable {
-    /// The time between two checks for due look-ups.
+    /// The time between two checks for due lookups.
     private static let interval = Duration.milliseconds(100)
-    /// The same while no pool needs any list: most of an idle node's CPU time is spent on waking up.
+    /// The interval while no pool needs a list.
+    ///
+    /// Wakeups dominate an idle node's CPU time.
     private static let idleInterval = Duration.seconds(1)
-    /// The time between two reports of changes: several changes at a time cost as much as one.
+    /// The interval at which changes are batched and reported.
     private static let changeInterval = Duration.milliseconds(200)
-    /// How long name servers may take until other nodes are asked for a list that was never read, and between two such questions.
+    /// The delay before, and between, queries to peers for a list that was never loaded.
     private static let memberPause = Duration.milliseconds(500)
-    /// The most look-ups of one kind that begin at a time; others follow a moment later.
+    /// The maximum number of lookups of one kind that begin at a time; others follow a moment later.
     private static let limit = 256
-    /// The most backends that a log line names.
+    /// The maximum number of backends that a log line names.
     private static let shownLimit = 10
 
     private let lookup: any NameLookup
     private let files = BackendFiles()
     private let remote: RemoteLists
     private let logger: Logger
-    /// How long a start or a reload waits for the first answers, so that a silent name server cannot block it.
+    /// How long startup or reload waits for first results, so that an unresponsive DNS server cannot block it.
     private let patience: Duration
     let state = Mutex(StateMachine())
     private let members = Mutex<MemberLists?>(nil)
-    /// The state of the sequence behind ``chance``; begins with a random number.
+    /// The randomly seeded state of ``jitter``.
     private let turn = Atomic<UInt64>(.random(in: 0 ... .max))
 
-    /// Creates a discovery that has not looked up anything yet.
+    /// Creates an instance without starting any lookups.
     ///
     /// - Parameters:
-    ///   - lookup: Looks up names.
-    ///   - fetch: Fetches lists of backends from URLs.
-    ///   - logger: For what operators can act on.
-    ///   - patience: How long ``apply(_:)-(Configuration)`` waits at most.
+    ///   - lookup: Resolves names.
+    ///   - fetch: Fetches backend lists from URLs.
+    ///   - logger: Receives messages for operators.
+    ///   - initialLookupTimeout: The longest that ``apply(_:)-(Configuration)`` waits.
     package init(
         lookup: any NameLookup,
-        fetching fetch: @escaping ListFetch = { _, _ in .failed(reason: "this node fetches nothing") },
+        fetching fetch: @escaping ListFetch = { _, _ in .failed(reason: "fetching is disabled") },
         logger: Logger,
         patience: Duration = .seconds(3)
     ) {
@@ -50,7 +52,7 @@ package final class Discovery: Sendable {
 
     /// The pools of a configuration as they are before anything is looked up.
     package func draft(_ configuration: Configuration) -> Configuration {
-        // Look-ups may begin from now on.
+        // Lookups may begin from now on.
         _ = remote.apply(configuration)
         return state.withLock { state in
             state.apply(configuration, at: .now)
@@ -59,11 +61,10 @@ package final class Discovery: Sendable {
         }
     }
 
-    /// Begins to look up and watch what the pools of a configuration need, and nothing else any more.
+    /// Starts watching the lists that a configuration needs, and stops watching all others.
     ///
-    /// - Parameter configuration: The configuration as it was read.
-    /// - Returns: The configuration with the present backends of its pools; what takes longer than some seconds is reported as a
-    ///   change later.
+    /// - Parameter configuration: The configuration as loaded.
+    /// - Returns: The configuration with current backends. Slow lookups are reported as changes later.
     package func apply(_ configuration: Configuration) async -> Configuration {
         lookup.apply(configuration.resolver)
         let changed = remote.apply(configuration)
@@ -88,15 +89,15 @@ package final class Discovery: Sendable {
         advance()
     }
 
-    /// Replaces lists that the source of pools keeps up to date, by name; nil forgets one.
+    /// Replaces externally supplied backend lists by name; a nil value removes the list.
     ///
-    /// It costs as much as these lists are long. ``takeChanges()`` includes them from then on.
+    /// The cost is proportional to their length. ``takeChanges()`` includes them from then on.
     package func supply(_ lists: [String: [ListedBackend]?]) {
         state.withLock { $0.supply(lists) }
         advance()
     }
 
-    /// Sets how to ask other nodes of the cluster when a name server does not answer.
+    /// Sets the functions that query other cluster members when a lookup fails.
     package func apply(_ members: MemberLists) { self.members.withLock { $0 = members } }
 
     /// The addresses of a host that a pool needs, for other nodes; nil when they are not known.
@@ -109,21 +110,20 @@ package final class Discovery: Sendable {
         state.withLock { $0.lists.services[name]?.held.aged(at: .now) }
     }
 
-    /// The list of backends at a URL, for other nodes; nil when it is not known.
+    /// The backend list from the first URL that `matches` selects, for other nodes.
     ///
-    /// `isMeant`: Whether it is the one.
+    /// Nil if unknown.
     package func backends(at isMeant: (RemotePlace) -> Bool) -> AgedList<ListedBackend>? {
         guard let place = remote.places.first(where: isMeant) else { return nil }
         return state.withLock { $0.lists.remote[place]?.held.aged(at: .now) }
     }
 
-    /// The backends that a pool would have without operators' decisions; nil for an unknown pool.
+    /// A pool's backends without operator overrides, or nil for an unknown pool.
     package func ownBackends(of pool: String) -> [Pool.Backend]? { state.withLock { $0.ownBackends(of: pool) } }
 
-    /// Looks up and watches until it is cancelled.
+    /// Runs discovery until the task is cancelled.
     ///
-    /// - Parameter changed: Called when pools have other backends, to fetch them by ``takeChanges()``. It is not called again
-    ///   before it has returned.
+    /// - Parameter changed: Called, never concurrently, when ``takeChanges()`` has changes to return.
     package func run(telling changed: @escaping @Sendable () async -> Void) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
@@ -147,7 +147,7 @@ package final class Discovery: Sendable {
                 let more = names.count > Self.shownLimit ? ", ..." : ""
                 metadata[key] = "\(names.prefix(Self.shownLimit).joined(separator: ", "))\(more)"
             }
-            logger.notice("the pool has other backends", metadata: metadata)
+            logger.notice("pool backends changed", metadata: metadata)
         }
         return changes.map(\.pool)
     }
@@ -165,11 +165,11 @@ package final class Discovery: Sendable {
     /// The state of all lists that pools' backends are made from.
     package var report: [SourceReport] { state.withLock { $0.report(at: .now) } }
 
-    // MARK: Look-ups
+    // MARK: Lookups
 
     private var interval: Duration { state.withLock { $0.lists.areEmpty } ? Self.idleInterval : Self.interval }
 
-    /// Updates the pools' backends from the known lists, and begins the look-ups that are due.
+    /// Updates the pools' backends from the known lists, and begins the lookups that are due.
     private func advance() {
         let (omitted, looks, paths) = state.withLock { state in
             let now = ContinuousClock.now
@@ -177,7 +177,7 @@ package final class Discovery: Sendable {
         }
         for (pool, backends) in omitted {
             let names = backends.prefix(Self.shownLimit).joined(separator: "; ")
-            logger.error("backends are left out", metadata: ["pool": "\(pool)", "backends": "\(names)"])
+            logger.error("backends omitted from pool", metadata: ["pool": "\(pool)", "backends": "\(names)"])
         }
         for look in looks { Task { receive(await answer(to: look)) } }
         files.look(at: paths) { path, answer in self.receive(.file(path, answer)) }
@@ -211,10 +211,9 @@ package final class Discovery: Sendable {
         }
     }
 
-    /// The answer of this node's name servers, and what other nodes know if these have failed.
+    /// Queries DNS, falling back to peers on failure.
     ///
-    /// `isNew`: Whether the list was never read. Then other nodes are asked beside name servers that take long, and who answers first
-    /// counts: a node that has just started waits for the list.
+    /// `isNew`: Whether the list was never loaded. If so, peers race a slow DNS server, because startup is waiting.
     private func first<Value>(
         isNew: Bool,
         _ ask: @escaping @Sendable () async -> NameAnswer<Value>,
@@ -238,7 +237,7 @@ package final class Discovery: Sendable {
         }
         defer { others.cancel() }
         for await answer in answers { return answer }
-        return (.failed(reason: "the look-up was given up"), nil)
+        return (.failed(reason: "the lookup was cancelled"), nil)
     }
 
     private func receive(_ answer: StateMachine.Answer) {
@@ -246,20 +245,20 @@ package final class Discovery: Sendable {
         var metadata: Logger.Metadata = ["pool": "\(pools.sorted().joined(separator: ", "))", "list": "\(answer.name)"]
         switch news {
         case .recovered:
-            logger.notice("the list of backends is known again", metadata: metadata)
+            logger.notice("backend discovery recovered", metadata: metadata)
         case .trouble(let reason, kept: 0):
             metadata["reason"] = "\(reason)"
-            logger.error("there is no list of backends; will try again", metadata: metadata)
+            logger.error("backend discovery returned no backends; retrying", metadata: metadata)
         case .trouble(let reason, let kept):
             metadata["reason"] = "\(reason)"
             metadata["backends"] = "\(kept)"
-            logger.warning("the last list of backends stays in use", metadata: metadata)
+            logger.warning("backend discovery failed; keeping the last known backends", metadata: metadata)
         }
     }
 }
 
 extension Discovery {
-    /// A number from 0 to 1 that spreads look-ups over time.
+    /// A number from 0 to 1 that spreads lookups over time.
     ///
     /// Successive multiples of the golden ratio, modulo 1, are as evenly spread as possible, and need no random numbers from the
     /// system.
@@ -270,7 +269,7 @@ extension Discovery {
 }
 
 extension Configuration {
-    /// The paths of all files with lists of backends that it names.
+    /// The paths of all backend list files in the configuration.
     fileprivate var backendFiles: Set<String> {
         Set(filePools.flatMap(\.sources).compactMap { if case .file(let path) = $0.kind { path } else { nil } })
     }

@@ -9,28 +9,28 @@ package struct SourceReport: Sendable, Equatable {
     }
 
     package enum State: String, Sendable {
-        /// The last look-up returned it.
+        /// The last lookup returned the list.
         case current
-        /// The last look-up did not return a list, so the one before stays in use.
+        /// The last lookup did not return a list, so the one before stays in use.
         case held
         case missing
-        /// No look-up has ended yet.
+        /// No lookup has ended yet.
         case unknown
     }
 
     package var pool: String
     package var kind: Kind
-    /// The host name, the name of the records, the file's path, or the URL without what its query says.
+    /// The hostname, SRV name, file path, or URL with its query redacted.
     package var name: String
     /// Whether the list is up to date.
     package var state: State
-    /// The number of addresses, records or backends in it.
+    /// The number of addresses, records or backends in the list.
     package var count: Int
-    /// Time since a look-up last returned it; nil when none ever did.
+    /// The time since a lookup last returned the list, or nil if none has.
     package var age: Duration?
-    /// The number of look-ups that brought no list.
+    /// The number of lookups that returned no list.
     package var failures: Int
-    /// Why the last look-up brought none; nil when it did.
+    /// The reason why the last lookup returned no list, if so.
     package var error: String?
 }
 

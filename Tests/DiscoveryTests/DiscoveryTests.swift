@@ -6,14 +6,14 @@ import Testing
 @testable import Discovery
 
 /// Pools whose backends come, go and move.
-@Suite("Backends that are found")
+@Suite("Backend discovery")
 struct DiscoveryTests {
-    /// A discovery that runs, with what it knows of names, and each list of a pool's backends that it tells.
+    /// A running discovery with its mock DNS and the backend lists that it reports.
     private struct Running {
         let discovery: Discovery
         let told: AsyncStream<[String]>
 
-        /// Finds the backends of a pool around `body`, which gets those that there are at first.
+        /// Runs discovery for a pool while `body` runs, passing it the initial backends.
         static func with(
             _ names: TestNames = TestNames(),
             backends: String,
@@ -57,7 +57,7 @@ struct DiscoveryTests {
         return try Configuration.load(yaml: yaml, file: "") { _ in nil }
     }
 
-    @Test("a start has the backends of names that answer", .timeLimit(.minutes(3)))
+    @Test("resolves backends at startup", .timeLimit(.minutes(3)))
     func start() async throws {
         let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"], "one": ["10.0.0.3"]])
         names.serve("_x._tcp.app", [ServiceRecord(target: "one", port: 81)])
@@ -66,7 +66,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("a start does not wait for ever", .timeLimit(.minutes(3)))
+    @Test("startup does not wait forever for DNS", .timeLimit(.minutes(3)))
     func silence() async throws {
         let names = TestNames()
         names.isSilent = true
@@ -79,7 +79,7 @@ struct DiscoveryTests {
         #expect(discovery.report.map(\.state) == [.unknown])
     }
 
-    @Test("a name that gets another address is told, soon after a connection failed", .timeLimit(.minutes(3)))
+    @Test("detects an address change soon after a connection failure", .timeLimit(.minutes(3)))
     func moved() async throws {
         let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
         names.lifetime = .seconds(3_600)
@@ -108,7 +108,7 @@ struct DiscoveryTests {
         #expect(discovery.unreadLists == [])
     }
 
-    @Test("a backend has left when the lists say so, not while they cannot be read", .timeLimit(.minutes(3)))
+    @Test("a backend counts as unlisted only after a successful lookup", .timeLimit(.minutes(3)))
     func leftOut() async throws {
         let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
         let asked: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
@@ -124,7 +124,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("a pool keeps its backends until it is known where the next ones are", .timeLimit(.minutes(3)))
+    @Test("a pool keeps its backends until their replacements are resolved", .timeLimit(.minutes(3)))
     func replacedHosts() async throws {
         let names = TestNames(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
         names.serve("_x._tcp.app", [ServiceRecord(target: "a", port: 80)])
@@ -138,7 +138,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("what operators add and remove is told", .timeLimit(.minutes(3)))
+    @Test("reports backends that operators add and remove", .timeLimit(.minutes(3)))
     func additions() async throws {
         try await Running.with(backends: #"["10.0.0.1:80"]"#) { running, _ in
             let address = Endpoint.ip("10.0.0.2", port: 80)
@@ -149,7 +149,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("a configuration that is taken back has its backends at once", .timeLimit(.minutes(3)))
+    @Test("a rolled-back configuration gets its backends immediately", .timeLimit(.minutes(3)))
     func refusedReload() async throws {
         let names = TestNames(["app": ["10.0.0.1", "10.0.0.2"]])
         try await Running.with(names, backends: #"["app:80"]"#) { running, first in
@@ -162,7 +162,7 @@ struct DiscoveryTests {
     }
 
     @Test(
-        "a pool that a reload leaves as it is has the same list, and is still told of changes",
+        "a pool unchanged by a reload keeps its list and still gets updates",
         .timeLimit(.minutes(3))
     )
     func sameAfterReload() async throws {
@@ -175,16 +175,16 @@ struct DiscoveryTests {
         #expect(discovery.takeChanges().map { $0.backends.map(\.name) } == [["10.0.0.9:80", "new"]])
     }
 
-    /// Ways to put another text where a file is.
+    /// Ways to replace a file's content.
     enum Change: CaseIterable {
         case inPlace, byMoving, byLink
     }
 
-    @Test("a file that is replaced, in whatever way, is read anew", .timeLimit(.minutes(3)), arguments: Change.allCases)
+    @Test("rereads a file however it is replaced", .timeLimit(.minutes(3)), arguments: Change.allCases)
     func replaced(change: Change) async throws {
         let folder = try TestFolder()
         defer { folder.remove() }
-        // As Kubernetes mounts a ConfigMap: the file is a link through a folder that is a link.
+        // Like a mounted ConfigMap: a symlink through a symlinked directory.
         let path = "\(folder.path)/list"
         if change == .byLink {
             try folder.write("one/list", "[a:1]")
@@ -211,7 +211,7 @@ struct DiscoveryTests {
     }
 
     @Test(
-        "a file that is no list leaves the last one in use, and says so",
+        "an invalid file is reported and the last list stays in use",
         .timeLimit(.minutes(3)),
         arguments: [
             ("[a:1", "not valid YAML"), ("", "is empty"), (nil, "cannot be read: No such file or directory"),
@@ -233,7 +233,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("a file that is missing at first is used when it comes", .timeLimit(.minutes(3)))
+    @Test("picks up a file that is created later", .timeLimit(.minutes(3)))
     func later() async throws {
         let folder = try TestFolder()
         defer { folder.remove() }
@@ -245,7 +245,7 @@ struct DiscoveryTests {
         }
     }
 
-    @Test("what is no file is refused and holds nothing up", .timeLimit(.minutes(3)))
+    @Test("rejects non-regular files without blocking", .timeLimit(.minutes(3)))
     func strange() async throws {
         let folder = try TestFolder()
         defer { folder.remove() }

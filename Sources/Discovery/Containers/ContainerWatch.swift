@@ -2,24 +2,25 @@ package import ApusConfiguration
 import Base
 import Synchronization
 
-/// Sends a GET request to an engine of containers.
+/// Sends a GET request to a container engine.
 ///
-/// `piece`: Gets what comes of the body of an answer with status 200, at once, and the answer ends without it; nil where the whole
-/// is wanted.
+/// `onChunk`: If set, receives the body of a 200 response as it streams in, and the returned body is empty.
 package typealias EngineRequest =
     @Sendable (_ path: String, _ timeout: Duration, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListAnswer
 
-/// Follows the containers of an engine that speaks Docker's API, and tells what their labels add to the configuration.
+/// Watches a Docker-compatible engine and publishes the configuration from container labels.
 package struct ContainerWatch: Sendable {
-    /// How long the engine may take for a whole answer.
+    /// The timeout for a complete response from the engine.
     private static let timeout = Duration.seconds(10)
-    /// How long events are listened to before the containers are listed in any case: a connection may end unnoticed.
+    /// How long to stream events before relisting anyway, because a connection may drop unnoticed.
     private static let eventTime = Duration.seconds(60)
-    /// By how much the time between two attempts may grow.
+    /// The maximum multiplier for the retry delay.
     private static let pauseGrowth = 32
-    /// How often a burst of events may put a list off.
+    /// How many times a burst of events may postpone a relist.
     private static let delayMax = 10
-    /// Events after which there may be other addresses; those of programs in containers, such as health checks, come too often.
+    /// The events that may change addresses.
+    ///
+    /// Exec events, such as health check runs, are too frequent.
     private static let events = """
         {"type":["container","network"],\
         "event":["start","die","pause","unpause","rename","health_status","connect","disconnect"]}
@@ -31,11 +32,11 @@ package struct ContainerWatch: Sendable {
     private let quietTime: Duration
     private let pause: Duration
 
-    /// A watch that begins with the first use of ``states``.
+    /// Creates a watch that starts when ``states`` is first used.
     ///
     /// - Parameters:
-    ///   - ask: Sends requests to the engine.
-    ///   - reader: Reads labels for the listeners that containers may add routes to.
+    ///   - request: Sends requests to the engine.
+    ///   - reader: Parses labels for the listeners that containers may add routes to.
     package init(asking ask: @escaping EngineRequest, reader: LabelReader) {
         self.init(asking: ask, reader: reader, quietTime: .milliseconds(200), pause: .seconds(1)) {
             let file = try? NamedFile(path: OwnNetworks.path, sizeMax: 1 << 20)
@@ -43,9 +44,9 @@ package struct ContainerWatch: Sendable {
         }
     }
 
-    /// The same with other networks of the node and other times.
+    /// Creates a watch with custom networks and timing.
     ///
-    /// `quietTime`: After it without events a burst of them is over. `pause`: Stands between two attempts, and grows while they fail.
+    /// `debounceInterval`: The quiet time that ends a burst of events. `retryDelay`: The initial backoff.
     init(
         asking ask: @escaping EngineRequest,
         reader: LabelReader,
@@ -57,9 +58,11 @@ package struct ContainerWatch: Sendable {
         (self.quietTime, self.pause) = (quietTime, pause)
     }
 
-    /// Each state that differs from the one before, until nobody listens any more; who is slow gets the newest alone.
+    /// A stream of distinct states.
     ///
-    /// The first one comes when the engine has answered, or when it is known why it does not.
+    /// A slow consumer gets only the latest.
+    ///
+    /// The first state arrives once the engine has responded or failed.
     package var states: AsyncStream<SourceState> {
         let (states, teller) = AsyncStream.makeStream(of: SourceState.self, bufferingPolicy: .bufferingNewest(1))
         let task = Task {
@@ -90,20 +93,20 @@ package struct ContainerWatch: Sendable {
         return states
     }
 
-    /// How an attempt to follow the engine ends.
+    /// The result of one watch attempt.
     private enum End {
-        /// Its events have ended, as they always do after a while.
+        /// The event stream ended normally.
         case over
         case broken(String)
-        /// There are lists, but no events.
+        /// Listing works, but the event stream does not.
         case late(String)
     }
 
-    /// Tells the containers' labels, and again after each burst of events, until the engine tells no more.
+    /// Publishes the state now and after each burst of events, until the stream ends.
     ///
-    /// `delay`: Why changes were seen late before.
+    /// `eventsError`: The previous attempt's event stream error, if any.
     private func follow(_ delay: String?, _ tell: (SourceState) -> Void) async -> End {
-        // An engine refuses versions of its API that are too old, and those that it does not know yet.
+        // Negotiate the API version, because engines reject versions that are too old or too new.
         let ping = await self.ask("/_ping", Self.timeout, nil)
         guard case .answer(200, _, _) = ping else { return .broken(ping.fault(of: "/_ping")) }
         let named = ping["api-version"].flatMap { $0.allSatisfy("0123456789.".contains) ? $0 : nil }
@@ -125,7 +128,7 @@ package struct ContainerWatch: Sendable {
             guard case .answer(200, _, let body) = answer else { return .broken(answer.fault(of: path)) }
             let networks = self.networks()
             guard let containers = ListedContainer.containers(in: body, isShared: networks.contains) else {
-                return .broken("answers GET \(path) with no list of containers")
+                return .broken("responded to GET \(path) with an invalid container list")
             }
             let (parts, faults) = self.reader.parts(of: containers)
             tell(SourceState(parts: parts, faults: faults, trouble: delay))
@@ -134,10 +137,10 @@ package struct ContainerWatch: Sendable {
         guard !Task.isCancelled, case .answer(let status, _, _) = await events.value, status != 200 else {
             return .over
         }
-        return .late("answers GET \(version)/events with status \(status), so that changes are seen late")
+        return .late("responded to GET \(version)/events with status \(status), so changes are detected late")
     }
 
-    /// Waits until no event has come for a moment, or many have.
+    /// Debounces events, up to a limit.
     private func waitForQuiet(_ count: Counter) async {
         for _ in 0..<Self.delayMax {
             let before = count.value
@@ -152,16 +155,16 @@ private final class Counter: Sendable {
 
     var value: Int { self.count.load(ordering: .relaxed) }
 
-    /// The number of one more.
+    /// Increments the counter and returns the new value.
     func next() -> Int { self.count.wrappingAdd(1, ordering: .relaxed).newValue }
 }
 
 extension ListAnswer {
-    /// Why it is of no use, as a predicate of the engine.
+    /// An error message whose implied subject is the engine.
     fileprivate func fault(of path: String) -> String {
         switch self {
-        case .answer(let status, _, _): "answers GET \(path) with status \(status); let the proxy before it pass that"
-        case .failed(let reason): "gives no answer: \(reason)"
+        case .answer(let status, _, _): "responded to GET \(path) with status \(status); allow it in the socket proxy"
+        case .failed(let reason): "did not respond: \(reason)"
         }
     }
 }

@@ -1,7 +1,7 @@
 import ApusConfiguration
 import FoundationEssentials
 
-/// An element of an engine's answer to `GET /containers/json`, as far as it is of use here.
+/// The relevant fields of an entry in the response to `GET /containers/json`.
 struct ListedContainer: Decodable {
     private enum CodingKeys: String, CodingKey {
         case id = "Id"
@@ -57,21 +57,23 @@ struct ListedContainer: Decodable {
     private var host: Host?
     private var settings: Settings?
 
-    /// An element that may be none: it costs itself and no other.
+    /// Decodes leniently, so that one invalid entry does not fail the list.
     private struct Attempt: Decodable {
         var container: ListedContainer?
 
         init(from decoder: any Decoder) { container = try? ListedContainer(from: decoder) }
     }
 
-    /// The containers of an engine's answer; nil where it is no list.
+    /// Parses the engine's response.
     ///
-    /// `isShared`: Whether this node is in the network of an address.
+    /// Returns nil if it is not a list.
+    ///
+    /// `isShared`: Whether this node is on the network of an address.
     static func containers(in answer: [UInt8], isShared: (String) -> Bool) -> [Container]? {
         guard let elements = try? JSONDecoder().decode([Attempt].self, from: Data(answer)) else { return nil }
         let listed = elements.compactMap(\.container)
         return listed.map { own in
-            // One that uses another's network has neither addresses nor ports of its own.
+            // A container that shares another's network namespace has no addresses or ports itself.
             let lender = own.lender.flatMap { id in listed.first { $0.id == id } } ?? own
             return Container(
                 name: own.name,
@@ -84,13 +86,15 @@ struct ListedContainer: Decodable {
         }
     }
 
-    /// Without the slash before it; links to it have a second one.
+    /// The name without its leading slash.
+    ///
+    /// Names with a second slash are link aliases.
     private var name: String {
         let name = names.first { $0.dropFirst().contains("/") == false } ?? names.first ?? id
         return name.hasPrefix("/") ? String(name.dropFirst()) : name
     }
 
-    /// The container whose network it uses.
+    /// The ID of the container whose network namespace this one shares.
     private var lender: String? {
         guard let mode = host?.mode, mode.hasPrefix("container:") else { return nil }
         return String(mode.dropFirst("container:".count))
@@ -98,7 +102,9 @@ struct ListedContainer: Decodable {
 
     private var portNumbers: [Int] { (ports ?? []).filter { $0.type == "tcp" }.map(\.number) }
 
-    /// The list has the state of a health check only in the text for people.
+    /// Whether the container is running and healthy.
+    ///
+    /// The list reports health only in the status text.
     private var isReady: Bool {
         let status = status ?? ""
         return state == "running" && !status.contains("(unhealthy)") && !status.contains("(health: starting)")

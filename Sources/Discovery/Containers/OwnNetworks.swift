@@ -4,17 +4,17 @@ import Base
 ///
 /// On a host these are all bridges of its containers; in a container, the networks that it was given.
 struct OwnNetworks: Sendable {
-    /// Where the kernel tells its routes.
+    /// The kernel's routing table.
     static let path = "/proc/net/route"
 
     /// Addresses and masks, the first octet in the highest bits.
     private let networks: [(address: UInt32, mask: UInt32)]
 
-    /// Reads the kernel's table of routes.
+    /// Parses the kernel's routing table.
     init(_ table: String) {
         networks = table.split(separator: "\n").dropFirst().compactMap { line in
             let words = line.split(whereSeparator: \.isWhitespace)
-            // Only networks of an interface itself have no gateway. Numbers stand there as the machine keeps them.
+            // Only directly connected networks have no gateway. Values are printed in host byte order.
             guard words.count > 7, let address = UInt32(words[1], radix: 16), UInt32(words[2], radix: 16) == 0,
                 let mask = UInt32(words[7], radix: 16), mask != 0
             else { return nil }
@@ -22,7 +22,9 @@ struct OwnNetworks: Sendable {
         }
     }
 
-    /// Whether an address is in one of them; one of IPv6 is in none.
+    /// Whether the address is in a local network.
+    ///
+    /// Always false for IPv6.
     func contains(_ address: String) -> Bool {
         guard let address = IPAddress(address), address.isIPv4 else { return false }
         return networks.contains { address.v4 & $0.mask == $0.address }

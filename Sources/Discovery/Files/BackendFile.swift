@@ -10,11 +10,13 @@ package struct BackendFile: Sendable {
 
     /// Identifies the version of the file that was read; nil when there was none.
     let stamp: FileStamp?
-    /// The list, or why there is none.
+    /// The backend list or the error.
     package let answer: NameAnswer<ListedBackend>
     package var isMissing: Bool { stamp == nil }
 
-    /// Reads a file; blocks until its disk answers.
+    /// Reads a file.
+    ///
+    /// Blocks on disk I/O.
     package init(path: String) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY)
         guard descriptor >= 0 else {
@@ -48,7 +50,7 @@ package struct BackendFile: Sendable {
         var code: CInt
     }
 
-    /// Reads a file's bytes, `size` of them as far as known; of a file that is too long, a little more than the limit.
+    /// Reads a file whose expected length is `size`, stopping just past the size limit.
     private static func bytes(of descriptor: CInt, size: Int) throws(ReadFailure) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: min(max(4_095, size), 65_535) + 1)

@@ -8,7 +8,7 @@ import Synchronization
 /// symbolic link, as Kubernetes does for a ConfigMap. It also works where the system reports no changes, such as on network
 /// disks.
 final class BackendFiles: Sendable {
-    /// Called with the present list in a file.
+    /// Receives the current list from a file.
     typealias Handler = @Sendable (_ path: String, _ answer: NameAnswer<ListedBackend>) -> Void
 
     /// How long a recently written file has to stay unchanged before it is read, since the writer may not have finished.
@@ -18,7 +18,7 @@ final class BackendFiles: Sendable {
 
     /// A file that is being written, or was recently.
     private struct Unsettled {
-        /// Its metadata after the last change.
+        /// The file's metadata after the last change.
         var stamp: FileStamp
         /// When that change was noticed.
         var since: ContinuousClock.Instant
@@ -46,10 +46,10 @@ final class BackendFiles: Sendable {
 
     private let state = Mutex(State())
 
-    /// Checks files on a separate thread, one after the other.
+    /// Checks files sequentially on a background thread.
     ///
-    /// To be called regularly, each time with the files that are due. A file that blocks, such as one on a disk that does not
-    /// answer, blocks only its thread: with the next call another thread continues with the remaining files.
+    /// Call this regularly with the files that are due. A file on a hung disk blocks only its thread; the next call
+    /// continues on another thread.
     func look(at paths: [String], telling listener: @escaping Handler) {
         let hasWork = state.withLock { state in
             state.waiting += paths

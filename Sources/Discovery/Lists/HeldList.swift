@@ -1,39 +1,42 @@
-/// How long a list stays in use while look-ups bring no new one.
+/// How long a stale list stays in use.
 struct ListHold: Sendable, Equatable {
-    /// While the answer is that there are no entries.
+    /// The limit while lookups return no entries.
     var empty: Duration
-    /// While there is no answer; nil to keep the list until there is one.
+    /// The limit while lookups fail.
+    ///
+    /// Nil keeps the list indefinitely.
     var failed: Duration?
 }
 
-/// The reason why a look-up brought no list.
+/// The reason why a lookup returned no list.
 struct ListTrouble: Sendable, Equatable {
     var reason: String
-    /// Whether there was an answer, which said that there are no entries.
+    /// Whether the lookup succeeded but found no entries.
     var isAnswer: Bool
 }
 
-/// The last list that a look-up brought, which stays in use for a while when later ones bring none.
+/// The last good list, which stays in use for a while if later lookups fail or are empty.
 struct HeldList<Value: Sendable & Equatable>: Sendable {
     /// The list in use; empty before the first one, and after the last one has expired.
     private(set) var values: [Value] = []
-    /// When an answer last contained it.
+    /// When a lookup last returned the list.
     private(set) var confirmed: ContinuousClock.Instant?
-    /// Why the latest look-up brought no list; nil when it did.
+    /// The problem with the latest lookup, if any.
     private(set) var trouble: ListTrouble?
-    /// Whether there was an answer of any kind.
+    /// Whether any lookup has completed, even with a failure.
     private(set) var isKnown = false
-    /// Whether it was ever read, here or by another node; an answer that there is nothing counts.
+    /// Whether this node or a peer ever loaded the list, even if it was empty.
     private(set) var wasRead = false
-    /// When the first answer without entries came after the last one with some.
+    /// When the current run of empty results began.
     private var emptySince: ContinuousClock.Instant?
-    /// When the first failure came after the last answer.
+    /// When the current run of failures began.
     private var failedSince: ContinuousClock.Instant?
 
-    /// Takes in the result of a look-up; if it has failed, the list of other nodes is used instead, if that is newer than the
-    /// last one.
+    /// Records a lookup result.
     ///
-    /// - Returns: Whether the list in use has changed, or this is the first result or the first list.
+    /// On failure, adopts the peers' list if it is newer.
+    ///
+    /// - Returns: Whether the list changed, or this is the first result or the first list.
     mutating func receive(
         _ answer: NameAnswer<Value>,
         or told: AgedList<Value>? = nil,
@@ -64,7 +67,7 @@ struct HeldList<Value: Sendable & Equatable>: Sendable {
         return before.0 != values || !before.1 || before.2 != wasRead
     }
 
-    /// Takes in an answer without entries: the list is dropped once such answers have lasted long enough.
+    /// Records an empty result, and drops the list once the hold time has passed.
     private mutating func takeNothing(_ reason: String, at now: ContinuousClock.Instant, hold: ListHold) {
         trouble = ListTrouble(reason: reason, isAnswer: true)
         let since = emptySince ?? now

@@ -1,13 +1,13 @@
 import ApusConfiguration
 
 extension NameAnswer<ListedBackend> {
-    /// Reads the text of a list of backends; an error says what is wrong with its first fault.
+    /// Parses a backend list, reporting the first error.
     ///
     /// - Parameters:
-    ///   - bytes: The text.
-    ///   - name: What errors call it.
-    ///   - sizeMax: Bytes that it may have.
-    ///   - lifetime: How long the answer is valid.
+    ///   - bytes: The content.
+    ///   - name: The name to use in errors.
+    ///   - sizeMax: The maximum size in bytes.
+    ///   - lifetime: How long the result is valid.
     init(list bytes: [UInt8], named name: String, sizeMax: Int = Configuration.fileSizeLimit, lifetime: Duration) {
         do throws(ConfigurationErrors) {
             let list = try ListedBackend.list(bytes: bytes, file: name, sizeMax: sizeMax)

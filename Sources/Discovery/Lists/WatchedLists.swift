@@ -1,38 +1,38 @@
-/// What the result of a look-up has changed.
+/// The effects of a lookup result.
 struct ListOutcome: Sendable, Equatable {
     /// Pools whose backends may have changed.
     var pools: Set<String> = []
     var news: ListNews?
 }
 
-/// News about a list for operators, reported once for each change.
+/// A change in a list's state, logged once.
 enum ListNews: Sendable, Equatable {
     /// There is no new list; `kept` values of the last one stay in use.
     case trouble(String, kept: Int)
     case recovered
 }
 
-/// The lists of one kind that pools need, and the times of their next look-ups.
+/// The lists of one kind that pools need, and the times of their next lookups.
 struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Sendable {
-    /// A list and the state of its look-ups.
+    /// A list and the state of its lookups.
     struct List: Sendable {
         fileprivate(set) var held = HeldList<Value>()
-        /// Names of the pools that need it.
+        /// The names of the pools that use the list.
         fileprivate(set) var pools: Set<String> = []
-        /// The number of look-ups that brought no list.
+        /// The number of lookups that returned no list.
         fileprivate(set) var failures = 0
-        /// The number of failed look-ups since the last answer.
+        /// The number of consecutive failed lookups.
         fileprivate var failuresInRow = 0
         fileprivate var began: ContinuousClock.Instant?
         fileprivate var due: ContinuousClock.Instant
     }
 
-    /// How long a list is kept that no pool needs: after a rejected reload, or when an address returns, it is available at once.
+    /// How long an unused list is kept, so that it is available after a rejected reload or when an address returns.
     private static var retention: Duration { .seconds(60) }
 
-    /// The shortest and the longest time between two look-ups of a list.
+    /// The shortest and the longest time between two lookups of a list.
     var interval: ClosedRange<Duration>
-    /// How long a list stays in use while look-ups bring no new one.
+    /// How long a stale list stays in use.
     var hold: ListHold
     private var lists: [Key: List] = [:]
     /// When each list is looked up next, or forgotten if no pool needs it; lists that are being looked up are missing.
@@ -47,7 +47,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
     /// Whether no pool needs a list, or has needed one lately.
     var isEmpty: Bool { lists.isEmpty }
 
-    /// Whether a look-up has ended, with whatever result, for each list that a pool needs.
+    /// Whether a lookup has ended, with whatever result, for each list that a pool needs.
     var areKnown: Bool { lists.values.allSatisfy { $0.held.isKnown || $0.pools.isEmpty } }
 
     /// The lists that a pool needs and that were never read.
@@ -75,8 +75,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         }
     }
 
-    /// Returns the lists to look up now, at most `limit` and the longest due first; forgets those that no pool has needed for
-    /// long.
+    /// Returns up to `limit` due lists, most overdue first, and evicts lists that have long been unused.
     mutating func begin(at now: ContinuousClock.Instant, limit: Int) -> [Key] {
         var due: [(key: Key, time: ContinuousClock.Instant)] = []
         for (key, time) in agenda where time <= now { due.append((key, time)) }
@@ -93,10 +92,11 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         return begun
     }
 
-    /// Takes in the result of a look-up, and other nodes' list if it has failed; `chance`, 0 to 1, spreads the next look-ups over
-    /// time.
+    /// Records a lookup result, or the peers' list on failure.
     ///
-    /// `own`: The bounds of this list's ``interval``, where they are not those of all.
+    /// `jitter`, from 0 to 1, spreads out later lookups.
+    ///
+    /// `customInterval`: Overrides ``interval`` for this list.
     mutating func receive(
         _ answer: NameAnswer<Value>,
         or told: AgedList<Value>? = nil,
@@ -116,7 +116,7 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         var outcome = ListOutcome(pools: isOther ? list.pools : [])
         if let trouble = list.held.trouble {
             let kept = list.held.values.count
-            // It is also reported when the last list expires.
+            // The expiry of the stale list is also reported.
             if trouble != before.trouble || kept != before.values.count {
                 outcome.news = .trouble(trouble.reason, kept: kept)
             }
@@ -126,19 +126,19 @@ struct WatchedLists<Key: Hashable & Sendable, Value: Sendable & Equatable>: Send
         return outcome
     }
 
-    /// Schedules a list, which seems to be wrong, for the earliest look-up that the interval allows.
+    /// Schedules a list, which seems to be wrong, for the earliest lookup that the interval allows.
     mutating func hurry(_ key: Key, at now: ContinuousClock.Instant) {
         guard let list = lists[key], !list.pools.isEmpty, let due = agenda[key] else { return }
         let earliest = list.began.map { max(now, $0 + interval.lowerBound) } ?? now
         agenda[key] = min(due, earliest)
     }
 
-    /// Does the same for all lists of a pool that have no entries.
+    /// Schedules an early lookup for each of a pool's empty lists.
     mutating func hurryEmpty(of pool: String, at now: ContinuousClock.Instant) {
         for key in keys(of: pool) where lists[key]?.held.values.isEmpty ?? false { hurry(key, at: now) }
     }
 
-    /// The time until the next look-up: the values' time to live, and after failures a growing pause.
+    /// The delay until the next lookup: the TTL, or an exponential backoff after failures.
     private func wait(
         after answer: NameAnswer<Value>,
         failures: Int,

@@ -1,13 +1,13 @@
 import Base
 import Synchronization
 
-/// Adds up answers that did not fit into a datagram: a name server puts other records into each of them.
+/// Merges truncated UDP responses, each of which may contain different records.
 ///
-/// Otherwise, where TCP to name servers is blocked, the backends of a pool would change with every look-up.
+/// Otherwise, if DNS over TCP is blocked, a pool's backends would change with every lookup.
 final class CutAnswers: Sendable {
-    /// How long a record counts that the answers since have not contained.
+    /// How long a record is kept after it was last seen.
     private static let memory = Duration.seconds(60)
-    /// The most names whose records are remembered.
+    /// The maximum number of names whose records are remembered.
     private static let limit = 1_024
 
     private struct Question: Hashable {
@@ -27,7 +27,9 @@ final class CutAnswers: Sendable {
 
     private let sums = Mutex<[Question: Sum]>([:])
 
-    /// The reply with the records of former ones, if it was cut; without any record it is a refusal.
+    /// Adds earlier records to a truncated reply.
+    ///
+    /// The result is a failure if there are no records at all.
     func sum(_ reply: Reply, of name: String, _ type: RecordType, now: ContinuousClock.Instant = .now) -> Reply {
         let question = Question(name: name, type: type)
         guard reply == .cut || reply.records?.isCut == true else {

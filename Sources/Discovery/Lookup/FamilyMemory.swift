@@ -8,7 +8,7 @@ import Synchronization
 final class FamilyMemory: Sendable {
     /// How long addresses are kept without a new answer.
     private static let keptFor = Duration.seconds(600)
-    /// The most names with addresses of both families that are remembered.
+    /// The maximum number of names with addresses of both families that are remembered.
     private static let limit = 4_096
 
     private struct Entry {
@@ -20,8 +20,7 @@ final class FamilyMemory: Sendable {
 
     /// Combines the answers for IPv4 and IPv6, in either order.
     func join(_ one: Reply, _ other: Reply, for name: String) -> Reply {
-        // If only one family was answered, and without addresses, the result is the other's failure: the name may have addresses
-        // of that family.
+        // If one family is empty and the other failed, report the failure: that family may have addresses.
         guard let first = Self.found(one) ?? Self.found(other) else { return one.isAnswer ? other : one }
         guard one.isAnswer, other.isAnswer else {
             var joined = first

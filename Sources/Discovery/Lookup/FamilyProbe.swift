@@ -2,18 +2,18 @@ import ApusConfiguration
 import Base
 import Glibc
 
-/// Finds out by connecting whether a host answers at its addresses of IPv4, or else at those of IPv6.
+/// Connects to a host to find out whether it is reachable over IPv4, or else over IPv6.
 enum FamilyProbe {
     /// The shortest and the longest time between two probes; a failed connection to a backend causes the next one earlier.
     static let interval = Duration.seconds(1)...Duration.seconds(3_600)
     /// The timeout for all addresses of one family.
     private static let patience = Duration.seconds(1)
-    /// The most addresses of one family that are tried.
+    /// The maximum number of addresses of one family that are tried.
     private static let limit = 8
 
-    /// The family that answers at a host's port; IPv4 where both do.
+    /// The family that accepts connections on the host's port, preferring IPv4.
     static func answer(_ endpoint: Endpoint, _ addresses: [ScopedAddress]) async -> NameAnswer<AddressFamily> {
-        guard case .host(_, let port) = endpoint else { return .failed(reason: "it has no name") }
+        guard case .host(_, let port) = endpoint else { return .failed(reason: "not a hostname") }
         let found = await OwnThread.value { () -> AddressFamily? in
             if accepts(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
             return accepts(addresses.filter(\.isIPv6), port: port) ? .ipv6 : nil
@@ -22,7 +22,7 @@ enum FamilyProbe {
         // A short lifetime, so that all nodes return to IPv4 as soon as it works, and have the same backends.
         case .ipv6: .found([.ipv6], lifetime: .seconds(10))
         case .ipv4: .found([.ipv4], lifetime: interval.upperBound)
-        case nil: .failed(reason: "nobody answers")
+        case nil: .failed(reason: "no address accepts connections")
         }
     }
 

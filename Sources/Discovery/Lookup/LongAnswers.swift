@@ -1,8 +1,8 @@
 import Synchronization
 
-/// Remembers questions whose last answer was long, so that they are next asked over TCP at once, not over UDP first.
+/// Remembers queries with large responses, so that they use TCP directly the next time.
 final class LongAnswers: Sendable {
-    /// The most questions that are remembered.
+    /// The maximum number of queries that are remembered.
     private static let limit = 4_096
 
     private struct Question: Hashable {
@@ -12,7 +12,7 @@ final class LongAnswers: Sendable {
 
     private let questions = Mutex<Set<Question>>([])
 
-    /// Whether the last answer to a question was long.
+    /// Whether the last answer to a query was long.
     func contains(_ name: String, _ type: RecordType) -> Bool {
         questions.withLock { $0.contains(Question(name: name, type: type)) }
     }

@@ -5,11 +5,11 @@ package import Base
 package protocol NameLookup: Sendable {
     /// Applies new settings, as after a reload.
     func apply(_ settings: Configuration.ResolverSettings)
-    /// Finds the addresses of a host, of both families, each once, in an order that does not change from answer to answer.
+    /// Resolves a host to distinct IPv4 and IPv6 addresses, in a stable order.
     func addresses(of name: String) async -> NameAnswer<ScopedAddress>
     /// Finds the SRV records of a name.
     func services(of name: String) async -> NameAnswer<ServiceRecord>
-    /// Finds the name that a complete one stands for (CNAME); nil for one that stands for itself, and without an answer.
+    /// The CNAME target of a fully qualified name, or nil if there is none or the lookup fails.
     func alias(of name: String) async -> String?
 }
 
@@ -17,11 +17,11 @@ extension NameLookup {
     /// Does nothing by default, for implementations without settings.
     package func apply(_ settings: Configuration.ResolverSettings) {}
 
-    /// Knows no aliases by default.
+    /// Returns nil by default.
     package func alias(of name: String) async -> String? { nil }
 }
 
-/// The result of a look-up.
+/// The result of a lookup.
 package enum NameAnswer<Value: Sendable & Equatable>: Sendable, Equatable {
     /// At least one value, and the records' time to live.
     case found([Value], lifetime: Duration)

@@ -1,17 +1,19 @@
 import CAres
 import Glibc
 
-/// Sends questions to one list of name servers, using c-ares; to be used by one thread only.
+/// A c-ares channel that queries one list of DNS servers.
+///
+/// Not thread-safe.
 final class NameServerChannel {
     let settings: NameServerSettings
-    /// Whether it uses TCP from the beginning, with a single attempt, as for answers that are too long for UDP.
+    /// Whether the channel uses only TCP, with a single attempt, for responses too large for UDP.
     let isForLongAnswers: Bool
     private let channel: OpaquePointer
     private let pending = Counter()
-    /// The longest answer over UDP that is asked for: it passes every network without being divided (DNS flag day 2020).
+    /// The EDNS payload size, which avoids IP fragmentation (DNS flag day 2020).
     private static let datagramMax: CInt = 1_232
 
-    /// The number of questions that have no answer yet.
+    /// The number of pending queries.
     var count: Int { pending.value }
 
     /// Creates a channel; nil when memory or file descriptors have run out.
@@ -20,7 +22,7 @@ final class NameServerChannel {
         self.isForLongAnswers = isForLongAnswers
         guard Self.libraryStatus == ARES_SUCCESS else { return nil }
         var options = cares_options()
-        // An answer that was cut is wanted as it is: where TCP is blocked there is no other. With EDNS few are cut.
+        // Accept truncated responses, because TCP may be blocked. EDNS makes them rare.
         options.known.flags =
             isForLongAnswers || settings.usesTCP ? ARES_FLAG_USEVC : ARES_FLAG_IGNTC | ARES_FLAG_EDNS
         options.known.ednspsz = Self.datagramMax
@@ -47,7 +49,9 @@ final class NameServerChannel {
 
     private static let libraryStatus = ares_library_init(ARES_LIB_INIT_ALL)
 
-    /// Asks a question; its answer may come before this returns.
+    /// Sends a query.
+    ///
+    /// Its callback may run before this returns.
     func ask(_ question: NameQuestion) {
         pending.value += 1
         let asked = Unmanaged.passRetained(Asked(question, pending))
@@ -80,7 +84,7 @@ final class NameServerChannel {
         }
     }
 
-    /// Milliseconds until the next timeout; nil when no question is in progress.
+    /// Milliseconds until the next timeout; nil when no query is in progress.
     var patience: CInt? {
         var time = timeval()
         guard ares_timeout(channel, nil, &time) != nil else { return nil }
@@ -99,7 +103,7 @@ final class NameServerChannel {
         ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD)
     }
 
-    /// The context of a question that c-ares passes to its callback.
+    /// The context of a query that c-ares passes to its callback.
     private final class Asked {
         let question: NameQuestion
         let pending: Counter

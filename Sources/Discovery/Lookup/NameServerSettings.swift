@@ -1,23 +1,23 @@
 import Base
 
-/// Which name servers are asked, and how: the settings of resolv.conf(5), for all that the configuration does not set.
+/// The resolv.conf(5) settings, which apply unless the configuration overrides them.
 struct NameServerSettings: Sendable, Equatable {
     /// Name servers in the order in which they are asked, each an IP address with a port; never empty.
     var servers: [String] = []
     /// The search domains for short names.
     var domains: [String] = []
-    /// The number of dots from which on a name is first looked up as it is (`ndots`).
+    /// Names with at least this many dots are first tried as absolute (`ndots`).
     var dots = 1
-    /// How long a server may take to answer before the next is asked.
+    /// The timeout before the next server is tried.
     var timeout = Duration.seconds(1)
-    /// How often each server is asked.
+    /// The number of attempts per server.
     var attempts = 2
-    /// Whether questions rotate among the servers.
+    /// Whether queries rotate among the servers.
     var rotates = false
-    /// Whether all questions go over TCP.
+    /// Whether all queries use TCP.
     var usesTCP = false
 
-    /// The most servers that are used: more than by the system's resolver; c-ares cannot report more sockets.
+    /// The maximum number of servers: more than the system resolver uses, and the most sockets that c-ares reports.
     static let serverLimit = 8
 
     /// Parses the file's text.
@@ -46,7 +46,9 @@ struct NameServerSettings: Sendable, Equatable {
         if servers.isEmpty { servers = ["127.0.0.1:53"] }
     }
 
-    /// The complete names to look up, in this order, for a name that a user wrote; one with a final dot is complete.
+    /// The fully qualified names to try, in order.
+    ///
+    /// A trailing dot disables the search domains.
     func candidates(for name: String) -> [String] {
         if name.hasSuffix(".") { return [String(name.dropLast())] }
         let searched = domains.map { "\(name).\($0)" }

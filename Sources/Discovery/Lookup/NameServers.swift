@@ -3,21 +3,21 @@ import Glibc
 import Synchronization
 
 struct NameQuestion: Sendable {
-    /// The complete name, without a final dot.
+    /// The fully qualified name, without a trailing dot.
     var name: String
     var type: RecordType
     var settings: NameServerSettings
-    /// Whether to ask over TCP, because an answer over UDP may have been shortened.
+    /// Whether to use TCP, because a UDP response may be truncated.
     var isForLongAnswer = false
-    /// Called once with the answer, on the thread of the name servers.
+    /// Called once with the reply, on the DNS thread.
     var answer: @Sendable (Reply) -> Void
 }
 
-/// Asks name servers, with many questions at a time, on a separate thread.
+/// Runs concurrent DNS queries on a dedicated thread.
 final class NameServers: Sendable {
-    /// The most questions in progress at a time; others wait.
+    /// The maximum number of queries in flight; others wait.
     ///
-    /// dnsmasq refuses more than 150.
+    /// dnsmasq rejects more than 150.
     private static let limit = 100
 
     private struct Arrivals {
@@ -32,9 +32,9 @@ final class NameServers: Sendable {
     /// Starts the thread, which lives until ``stop()``.
     init() {
         let bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        precondition(bell >= 0, "no descriptor for questions to name servers: \(String(cString: strerror(errno)))")
+        precondition(bell >= 0, "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))")
         self.bell = bell
-        precondition(OwnThread.start { self.run() }, "no thread for questions to name servers")
+        precondition(OwnThread.start { self.run() }, "cannot start the DNS client's thread")
     }
 
     func ask(
@@ -51,7 +51,9 @@ final class NameServers: Sendable {
         }
     }
 
-    /// Ends the thread; no question may follow.
+    /// Stops the thread.
+    ///
+    /// No queries may follow.
     func stop() {
         tell { $0.isOver = true }
     }
@@ -88,7 +90,7 @@ final class NameServers: Sendable {
         close(bell)
     }
 
-    /// Sends a question through the channel with its settings; channels with former settings are closed after their last answer.
+    /// Sends a query through the channel with its settings; outdated channels are closed once idle.
     private static func send(_ question: NameQuestion, by channels: inout [NameServerChannel]) {
         let isForLongAnswers = question.isForLongAnswer
         if let channel = channels.first(where: {
@@ -104,7 +106,7 @@ final class NameServers: Sendable {
         channel.ask(question)
     }
 
-    /// Waits for events or new questions, and lets the channels process them.
+    /// Waits for events or new queries, and lets the channels process them.
     private func wait(for channels: [NameServerChannel]) {
         var waits = [pollfd(fd: bell, events: Int16(POLLIN), revents: 0)]
         let ranges = channels.map { channel in

@@ -16,9 +16,9 @@ final class OwnThread: Sendable {
 
     private init() {}
 
-    /// Does the work on a thread that has no other work meanwhile.
+    /// Runs the work on an idle or new thread.
     ///
-    /// - Returns: Whether a thread is available; otherwise the work is not done.
+    /// - Returns: False if no thread is available, in which case the work does not run.
     static func start(_ work: @escaping @Sendable () -> Void) -> Bool {
         let known = idle.withLock { $0.popLast() }
         let thread = known ?? OwnThread()

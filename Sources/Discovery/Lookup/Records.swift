@@ -3,12 +3,12 @@ import Base
 import CAres
 import Glibc
 
-/// The relevant contents of a name server's answer.
+/// The relevant records of a DNS response.
 struct Records: Sendable, Equatable {
     var addresses: [ScopedAddress] = []
     /// The SRV records of the name, in the answer's order.
     var services: [ServiceRecord] = []
-    /// The first name that the answer leads to (CNAME).
+    /// The first CNAME target.
     var alias: String?
     /// The number of records in the answer, including irrelevant ones.
     var count = 0
@@ -61,7 +61,7 @@ struct Records: Sendable, Equatable {
         lifetime = lifetimes.map(Self.duration).min() ?? .zero
     }
 
-    /// Whether the message's head says that it was cut (TC; RFC 1035, 4.1.1).
+    /// Whether the TC bit is set in the message header (RFC 1035 section 4.1.1).
     static func isCut(_ message: UnsafeBufferPointer<UInt8>) -> Bool { message.count > 2 && message[2] & 2 != 0 }
 
     /// Whether all records of a section could be read.

@@ -1,21 +1,21 @@
 import CAres
 
-/// The reply of the name servers to one question.
+/// The result of one DNS query.
 enum Reply: Sendable, Equatable {
     /// There are records, though perhaps none of the wanted type.
     case records(Records)
-    /// The name does not exist, or has no records of this type; and how long that is valid.
+    /// NXDOMAIN or NODATA, with the negative TTL.
     case none(lifetime: Duration)
     /// No server answered in time.
     case silence
     /// All servers refused, failed, or could not be reached.
     case refusal
-    /// The answer did not fit into a datagram, and what came of it cannot be read.
+    /// The response was truncated and cannot be parsed.
     case cut
 
     /// The reply for the status and message that c-ares reports.
     init(status: CInt, message: UnsafeBufferPointer<UInt8>) {
-        // Of an answer that was cut, "nothing" only means that nothing had room.
+        // In a truncated response, NODATA only means that no record fit.
         let isCut = Records.isCut(message)
         switch status {
         case ARES_SUCCESS where isCut, ARES_ENODATA where isCut:

@@ -8,13 +8,13 @@ import Synchronization
 /// `/etc/hosts` is used first, then DNS. If DNS has no address, the system's own resolver is asked: it may know the name from
 /// mDNS, from systemd-machined or from a directory service.
 package final class Resolver: NameLookup {
-    /// The timeout for the system's resolver; it continues in the background, and the next look-up uses its result.
+    /// The timeout for the system's resolver; it continues in the background, and the next lookup uses its result.
     private static let systemPatience = Duration.seconds(2)
-    /// How long an answer is valid that states no lifetime.
+    /// The TTL for results that have none.
     private static let unsaidLifetime = Duration.seconds(5)
-    /// The number of records from which on an answer is asked for again over TCP.
+    /// Responses with at least this many records are requested again over TCP.
     ///
-    /// Consul leaves out all further records over UDP, without marking the answer as truncated.
+    /// Consul omits further records over UDP without setting the TC bit.
     private static let longAnswer = 3
 
     private let servers = NameServers()
@@ -50,7 +50,7 @@ package final class Resolver: NameLookup {
         servers.stop()
     }
 
-    /// Applies new settings from the next question on.
+    /// Applies new settings from the next query on.
     package func apply(_ settings: Configuration.ResolverSettings) {
         self.settings.withLock { $0 = settings }
     }
@@ -58,7 +58,7 @@ package final class Resolver: NameLookup {
     /// Finds the addresses of a host by any of the sources that the system uses.
     package func addresses(of name: String) async -> NameAnswer<ScopedAddress> {
         if let address = ScopedAddress(name) { return .found([address], lifetime: Self.unsaidLifetime) }
-        // Valid for no time at all, since the file may change at any moment, and reading it again costs little.
+        // Use a zero TTL, because the file may change at any time and is cheap to reread.
         if let known = hosts.value.addresses(of: name) { return .found(known.sorted(), lifetime: .zero) }
         let answer = await search(name, for: "address", asking: askForAddresses) { $0.addresses.eachOnce }
         if case .found = answer { return answer }
@@ -75,7 +75,7 @@ package final class Resolver: NameLookup {
         }
     }
 
-    /// Finds the name that a complete one stands for, which only DNS has.
+    /// Finds the CNAME target of a fully qualified name, using DNS only.
     package func alias(of name: String) async -> String? {
         let answer = await search("\(name).", for: "CNAME record") { name, settings in
             await self.ask(name, .alias, of: settings)
@@ -83,12 +83,12 @@ package final class Resolver: NameLookup {
             [$0.alias].compactMap(\.self)
         }
         guard case .found(let names, _) = answer else { return nil }
-        // It may come from anybody, and is written to logs.
+        // The name is untrusted and is written to logs.
         return names.first.flatMap { Names.isDomain($0) ? $0 : nil }
     }
 }
 
-// MARK: Questions
+// MARK: Queries
 
 extension Resolver {
     private static var hostName: String {
@@ -105,7 +105,7 @@ extension Resolver {
         return current
     }
 
-    /// Looks up the possible complete names for a written one, one after the other, until one has records.
+    /// Tries each search domain candidate until one has records.
     private func search<Value: Sendable & Equatable>(
         _ name: String,
         for what: String,

@@ -4,11 +4,11 @@ import Synchronization
 
 /// Asks the system's resolver, which has other sources besides DNS, on separate threads: it may block for half a minute.
 ///
-/// Each name is looked up only once at a time. A caller whose timeout ends first gets the result of the previous look-up.
+/// Each name is looked up only once at a time. A caller that times out gets the previous result.
 final class SystemLookup: Sendable {
-    /// The most names looked up at a time; others wait.
+    /// The maximum number of names looked up at a time; others wait.
     private static let threadLimit = 16
-    /// How long a result can replace that of a later look-up.
+    /// How long a result can stand in for a later lookup that times out.
     private static let keptFor = Duration.seconds(60)
 
     /// Finds addresses; it may block.
@@ -26,7 +26,7 @@ final class SystemLookup: Sendable {
     private let search: Search
     private let state = Mutex(State())
 
-    /// Creates a look-up that uses getaddrinfo(3), or another function.
+    /// Creates a lookup that uses getaddrinfo(3), or another function.
     init(search: @escaping Search = SystemLookup.search) {
         self.search = search
     }

@@ -4,7 +4,7 @@ package import Base
 package struct AgedList<Value: Sendable & Equatable>: Sendable, Equatable {
     /// The list, which is not empty.
     package var values: [Value]
-    /// Time since an answer contained it.
+    /// The time since a lookup last returned the list.
     package var age: Duration
 
     package init(values: [Value], age: Duration) {
@@ -13,17 +13,17 @@ package struct AgedList<Value: Sendable & Equatable>: Sendable, Equatable {
     }
 }
 
-/// Functions that ask other nodes of the cluster, whom name servers and URLs may answer.
+/// Functions that query other cluster members, which may still reach DNS servers and list URLs.
 package struct MemberLists: Sendable {
-    /// The addresses of a host; nil when none of those asked knows them.
+    /// The addresses of a host, or nil if no queried peer knows them.
     package var addresses: @Sendable (_ host: String) async -> AgedList<ScopedAddress>?
-    /// The SRV records of a name; nil when none of those asked knows them.
+    /// The SRV records of a name, or nil if no queried peer knows them.
     package var services: @Sendable (_ name: String) async -> AgedList<ServiceRecord>?
 
-    /// The list of backends at a URL; nil when none of those asked knows it.
+    /// The backend list from a URL, or nil if no queried peer knows it.
     package var backends: @Sendable (_ place: RemotePlace) async -> AgedList<ListedBackend>?
 
-    /// Creates it from the functions.
+    /// Creates the queries from closures.
     package init(
         addresses: @escaping @Sendable (_ host: String) async -> AgedList<ScopedAddress>?,
         services: @escaping @Sendable (_ name: String) async -> AgedList<ServiceRecord>?,

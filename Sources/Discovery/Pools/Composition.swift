@@ -1,16 +1,16 @@
 import ApusConfiguration
 import Base
 
-/// Composes a pool's backends from the configuration, its lists and operators' decisions; each backend stands for one server.
+/// Composes a pool's backends from the configuration, discovered lists and operator overrides.
 ///
-/// If an entry's host has at most one address of each family, the entry becomes one backend with the entry's name. Otherwise each
-/// address of one family becomes a backend named after the address. It keeps the host's name, which TLS and health checks use.
+/// A host with at most one address per family becomes one backend with the entry's name. Otherwise each address of one
+/// family becomes a backend named after the address, which keeps the hostname for TLS and health checks.
 struct Composition: Sendable {
     /// In the order of the configuration, then of its lists, then of operators' additions.
     private(set) var backends: [Pool.Backend] = []
     /// Hosts whose addresses are needed.
     private(set) var hosts: Set<String> = []
-    /// Hosts and ports for which it must be found out which family answers.
+    /// The endpoints whose address family must be probed.
     private(set) var families: Set<Endpoint> = []
     /// Whether backends are missing because their hosts have not been looked up yet.
     private(set) var isPartial = false
@@ -57,7 +57,7 @@ struct Composition: Sendable {
         for source in pool.sources {
             for entry in Self.entries(of: source, for: pool.name, lists) { add(entry, lists) }
         }
-        // Sorted, because nodes receive the decisions in different orders.
+        // Sorted, because nodes receive overrides in different orders.
         for addition in additions.sorted(by: { $0.address.text < $1.address.text }) {
             guard case .added(let weight) = addition.change else { continue }
             var added = Pool.Backend.template
@@ -89,7 +89,7 @@ struct Composition: Sendable {
         guard !removed.contains(entry.address) else { return }
         switch entry.backend.address {
         case .unix where refusesUnixSockets:
-            omitted.append("\(entry.backend.name): the pool can have no Unix sockets")
+            omitted.append("\(entry.backend.name): the pool cannot use Unix sockets")
         case .unix where entry.isRemote:
             omitted.append("\(entry.backend.name): a list at a URL cannot name this host's Unix sockets")
         case .ip, .unix:
@@ -107,7 +107,7 @@ struct Composition: Sendable {
         if found.isEmpty {
             hosts.insert(host)
             let held = lists.hosts[host]?.held
-            // It is added with its addresses once the look-up has ended.
+            // The backend is added once the lookup completes.
             guard held?.isKnown == true || entry.isWritten else {
                 isPartial = true
                 return
@@ -157,7 +157,7 @@ struct Composition: Sendable {
             return
         }
         guard names.insert(backend.name).inserted else {
-            omitted.append("\(backend.name): another backend has its name")
+            omitted.append("\(backend.name): duplicate backend name")
             return
         }
         backends.append(backend)

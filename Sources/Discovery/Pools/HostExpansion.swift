@@ -5,9 +5,9 @@ import Base
 ///
 /// Successive answers usually differ in a few addresses only, so the backends of all others are reused.
 struct HostExpansion: Sendable {
-    /// One for each address, in their order.
+    /// One backend per address, in address order.
     let backends: [Pool.Backend]
-    /// The settings that all of them share.
+    /// The settings shared by all backends.
     private let template: Pool.Backend
     private let addresses: [ScopedAddress]
 

@@ -9,9 +9,9 @@ struct KnownLists: Sendable {
     var services: WatchedLists<String, ServiceRecord>
     var files: WatchedLists<String, ListedBackend>
     var remote: WatchedLists<RemotePlace, ListedBackend>
-    /// What the sources of pools have supplied, by the lists' names.
+    /// Externally supplied backend lists by name.
     var supplied: [String: [ListedBackend]] = [:]
-    /// The family that answers, for hosts with addresses of both families and several of one.
+    /// The reachable family of dual-stack hosts that have several addresses in one family.
     var families: WatchedLists<Endpoint, AddressFamily>
 
     init(_ settings: Configuration.ResolverSettings) {
@@ -20,7 +20,7 @@ struct KnownLists: Sendable {
         services = .init(interval: settings.interval, hold: .init(empty: hold.empty, failed: hold.failed))
         // A list from a file stays in use until the file itself can be read again: only its author can remove backends.
         files = .init(interval: BackendFile.interval, hold: .init(empty: hold.empty, failed: nil))
-        // The same holds for one at a URL; each has an interval of its own.
+        // The same applies to URL lists, each of which has its own interval.
         remote = .init(interval: .zero ... .zero, hold: .init(empty: hold.empty, failed: nil))
         families = .init(interval: FamilyProbe.interval, hold: .init(empty: .zero, failed: nil))
     }
@@ -43,7 +43,7 @@ struct KnownLists: Sendable {
             + remote.unread(of: pool).map(\.name)
     }
 
-    /// Whether a look-up has ended for each list that pools need.
+    /// Whether a lookup has ended for each list that pools need.
     var areKnown: Bool {
         hosts.areKnown && services.areKnown && files.areKnown && remote.areKnown && families.areKnown
     }

@@ -2,8 +2,9 @@ import ApusConfiguration
 import Synchronization
 
 extension Discovery {
-    /// Those of a pool's backends, given by name or address, that the lists do not have from which the pool is made; none as long as a
-    /// list is not known for sure.
+    /// The given backends (names or addresses) that are no longer in the pool's lists.
+    ///
+    /// Empty while any list is uncertain.
     package func leftOut(_ backends: Set<String>, of pool: String) -> Set<String> {
         state.withLock { $0.leftOut(backends, of: pool) }
     }
@@ -15,11 +16,11 @@ extension Discovery {
 }
 
 package enum BackendOrigin: Sendable, Equatable {
-    /// The configuration names it, and the pool is made from no list.
+    /// The backend is configured, and the pool uses no lists.
     case configuration
-    /// The configuration names it, or an operator has added it, while other backends come from lists.
+    /// The backend is configured or added by an operator, and the pool also uses lists.
     case besideLists
-    /// A list, which may drop it: a file, a URL, the addresses of a host, or SRV records.
+    /// The backend was discovered from a file, a URL or DNS, and may disappear.
     case list
 }
 
@@ -44,7 +45,7 @@ extension KnownLists {
             && remote.keys(of: pool).isEmpty)
     }
 
-    /// Whether a pool is made from lists, and the last look-up of each had an answer.
+    /// Whether the pool uses lists and the last lookup of each succeeded.
     func haveAnswered(for pool: String) -> Bool {
         areNeeded(by: pool) && hosts.haveAnswered(for: pool) && services.haveAnswered(for: pool)
             && files.haveAnswered(for: pool) && remote.haveAnswered(for: pool)
@@ -61,7 +62,7 @@ extension WatchedLists {
 }
 
 extension Pool.Backend {
-    /// All texts by which a decision can name it.
+    /// All names and addresses by which an override can refer to the backend.
     fileprivate var spellings: [String] {
         [name, address.canonical.text] + [entry].compactMap(\.self) + resolved.map(\.canonical.text)
     }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 /// A pool whose backends have changed.
 struct PoolChange: Sendable {
-    /// The pool with its present backends.
+    /// The pool with its current backends.
     var pool: Pool
     /// The names of new backends.
     var came: [String]
@@ -11,7 +11,7 @@ struct PoolChange: Sendable {
     /// The names of backends that have changed otherwise, such as in the address of their host.
     var altered: [String]
 
-    /// Compares a pool's present backends with its former ones.
+    /// Compares a pool's current backends with its former ones.
     init(_ pool: Pool, before: [Pool.Backend]) {
         self.pool = pool
         (came, altered) = ([], [])

@@ -7,13 +7,13 @@ struct PoolEntry: Sendable {
     var backend: Pool.Backend
     /// Its address in canonical form, which is the same for all notations.
     var address: Endpoint
-    /// Whether the configuration itself contains it: then it is a backend even if its host has no known address.
+    /// Whether the entry is in the configuration, in which case it is kept even if its host is unresolved.
     var isWritten = false
-    /// Whether another host told of it, which does not decide about this host's Unix sockets.
+    /// Whether the entry came from a URL, in which case it must not name a local Unix socket.
     var isRemote = false
-    /// Its host's addresses, if the list contained them.
+    /// The host's addresses, if the list included them.
     var known: [ScopedAddress] = []
-    /// The name of the SRV records that it comes from.
+    /// The SRV name that produced the entry, if any.
     var service: String?
 
     init(_ backend: Pool.Backend) {

@@ -1,21 +1,23 @@
 package import ApusConfiguration
 
-/// What came of a request for a list of backends.
+/// The result of an HTTP request for a backend list.
 package enum ListAnswer: Sendable {
-    /// An answer over HTTP, whatever its status is; names of its fields are in lower case.
+    /// An HTTP response with any status.
+    ///
+    /// Header names are lowercase.
     case answer(status: Int, fields: [(name: String, value: String)], body: [UInt8])
     case failed(reason: String)
 }
 
-/// Sends a GET request for a list of backends with these fields.
+/// Sends a GET request for a backend list with these headers.
 package typealias ListFetch =
     @Sendable (_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListAnswer
 
 extension ListAnswer {
-    /// By what a server recognizes the version of a list that this answer has; nil where it cannot.
+    /// The header for revalidating this response, or nil if it has no reliable validator.
     ///
-    /// A list that was changed in the second in which it was fetched may change again in that second. Its time would then be the
-    /// same, and so would the `ETag` that nginx makes of time and length.
+    /// A list modified in the second of the fetch may change again within that second. Its `Last-Modified` would stay
+    /// the same, as would nginx's `ETag`, which consists of time and length.
     var version: (name: String, value: String)? {
         let changed = self["last-modified"]
         if let changed, changed == self["date"] { return nil }
@@ -24,7 +26,7 @@ extension ListAnswer {
         return ("If-Modified-Since", changed)
     }
 
-    /// The first field of a name in lower case.
+    /// The first header with this lowercase name.
     subscript(name: String) -> String? {
         guard case .answer(_, let fields, _) = self else { return nil }
         return fields.first { $0.name == name }?.value

@@ -1,21 +1,23 @@
 import ApusConfiguration
 import Synchronization
 
-/// A list of backends at a URL, as one pool needs it.
+/// Identifies a pool's URL backend list.
 package struct RemotePlace: Sendable, Hashable {
     /// The pool's name.
     ///
-    /// Pools may ask for the same URL with other fields, and get other lists.
+    /// Pools may send different headers to the same URL and get different lists.
     package var pool: String
-    /// What the list is called, which stays the same when a secret in its URL changes.
+    /// The list's display name, which is stable when a secret in its URL changes.
     package var name: String
 }
 
-/// Fetches lists of backends from URLs, each whole again only when it has changed.
+/// Fetches backend lists from URLs, using conditional requests.
 final class RemoteLists: Sendable {
-    /// Fields of each request, of which the configuration may replace the first.
+    /// The default request headers.
     ///
-    /// The size of compressed answers could not be bounded before they are unpacked.
+    /// The configuration may override `Accept`.
+    ///
+    /// Compression is disabled because the decompressed size cannot be bounded in advance.
     private static let fields = [
         (name: "Accept", value: "application/json, application/yaml;q=0.9, */*;q=0.5"),
         (name: "Accept-Encoding", value: "identity"),
@@ -23,7 +25,7 @@ final class RemoteLists: Sendable {
 
     private struct Known {
         var list: Pool.RemoteList
-        /// The field that asks for a list other than the last one; nil where the whole is asked for.
+        /// The conditional request header, or nil to fetch unconditionally.
         var version: (name: String, value: String)?
         var answer: NameAnswer<ListedBackend>?
     }
@@ -35,9 +37,9 @@ final class RemoteLists: Sendable {
         self.fetch = fetch
     }
 
-    /// Forgets all lists but those of a configuration.
+    /// Keeps only the lists in the configuration.
     ///
-    /// - Returns: Those that are to be fetched in another way from now on.
+    /// - Returns: The lists whose fetch settings changed.
     func apply(_ configuration: Configuration) -> [RemotePlace] {
         var lists: [RemotePlace: Pool.RemoteList] = [:]
         for pool in configuration.filePools {
@@ -56,9 +58,9 @@ final class RemoteLists: Sendable {
     /// All lists that pools need.
     var places: [RemotePlace] { known.withLock { Array($0.keys) } }
 
-    /// Asks for a list.
+    /// Fetches a list.
     ///
-    /// - Returns: The list, or why there is none, and the longest time until the next request.
+    /// - Returns: The list or the error, and the maximum delay until the next request.
     func look(at place: RemotePlace) async -> (answer: NameAnswer<ListedBackend>, interval: Duration) {
         var last = (answer: NameAnswer<ListedBackend>.failed(reason: "no pool needs it"), interval: Duration.seconds(1))
         while let before = known.withLock({ $0[place] }) {
@@ -88,14 +90,14 @@ final class RemoteLists: Sendable {
         switch response {
         case .failed(let reason): return failed(reason)
         case .answer(304, _, _):
-            guard let answer = known.answer, known.version != nil else { return failed("is answered with status 304") }
+            guard let answer = known.answer, known.version != nil else { return failed("returned status 304") }
             return (answer, known.version)
         case .answer(200, _, let body):
             if let encoding = response["content-encoding"], encoding.lowercased() != "identity" {
-                return failed("is compressed, which was not asked for; let the server send it as it is")
+                return failed("is unexpectedly compressed; disable compression on the server")
             }
             if response["content-type"]?.lowercased().hasPrefix("text/html") == true {
-                return failed("is a page of HTML; name the URL of a list of backends")
+                return failed("is an HTML page; use the URL of a backend list")
             }
             let answer = await OwnThread.value {
                 NameAnswer(list: body, named: list.name, sizeMax: list.sizeMax, lifetime: list.interval)
@@ -103,8 +105,8 @@ final class RemoteLists: Sendable {
             return answer.map { ($0, response.version) } ?? failed("cannot be read: the system has no more threads")
         case .answer(301...308, _, _):
             let isSecure = list.url.lowercased().hasPrefix("https:")
-            return failed("is redirected to what is no URL\(isSecure ? " of https" : "")")
-        case .answer(let status, _, _): return failed("is answered with status \(status)")
+            return failed("redirects to an invalid\(isSecure ? " or non-HTTPS" : "") URL")
+        case .answer(let status, _, _): return failed("returned status \(status)")
         }
     }
 }

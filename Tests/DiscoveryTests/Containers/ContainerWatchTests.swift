@@ -3,7 +3,7 @@ import Testing
 
 @testable import Discovery
 
-/// What a node hears of an engine's containers.
+/// Tests watching a container engine.
 @Suite(.timeLimit(.minutes(3))) struct ContainerWatchTests {
     private typealias State = SourceState
 
@@ -41,7 +41,7 @@ import Testing
         #expect(await states.next()?.parts.map(\.origin).sorted() == ["container one", "container two"])
         engine.set(Self.element("two"))
         engine.tell("die")
-        // A list that was asked for during the burst may still be on its way.
+        // A list request from during the burst may still be in flight.
         var last = try #require(await states.next())
         while last.parts.count > 1 { last = try #require(await states.next()) }
         #expect(last.parts.map(\.origin) == ["container two"] && last.faults == [] && last.trouble == nil)
@@ -74,7 +74,7 @@ import Testing
     @Test func whileAnEngineIsAwayTheLastStateStays() async {
         let engine = TestEngine(status: nil)
         var states = Self.states(of: engine).makeAsyncIterator()
-        #expect(await states.next() == State(trouble: "gives no answer: connection refused"))
+        #expect(await states.next() == State(trouble: "did not respond: connection refused"))
         engine.set(Self.element("one"))
         engine.answer(with: 200)
         let known = await states.next()
@@ -83,7 +83,7 @@ import Testing
         engine.answer(with: 403)
         engine.hangUp()
         var away = known
-        away?.trouble = "answers GET /_ping with status 403; let the proxy before it pass that"
+        away?.trouble = "responded to GET /_ping with status 403; allow it in the socket proxy"
         #expect(await states.next() == away)
     }
 
@@ -93,7 +93,7 @@ import Testing
         var states = Self.states(of: engine).makeAsyncIterator()
         var last = await states.next()
         while let state = last, state.trouble == nil { last = await states.next() }
-        #expect(last?.trouble == "answers GET /v1.44/events with status 403, so that changes are seen late")
+        #expect(last?.trouble == "responded to GET /v1.44/events with status 403, so changes are detected late")
         engine.set(Self.element("two"))
         #expect(await states.next()?.parts.map(\.origin) == ["container two"])
     }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Discovery
 
-/// Answers to `GET /containers/json`, as engines write them.
+/// Tests parsing responses to `GET /containers/json`.
 @Suite struct ListedContainerTests {
-    /// A container of an engine, with its state in words for programs and for people.
+    /// A container's JSON, with its machine-readable state and human-readable status.
     private static func element(
         _ name: String = "shop-web-1",
         state: String = "running",
@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test func ownNetworksAreThoseWithoutAGateway() {
-        // 172.18.0.0/16 and 192.0.2.0/24, as a machine with the lowest byte first writes them.
+        // 172.18.0.0/16 and 192.0.2.0/24 in little-endian order.
         let table = """
             Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
             eth0\t00000000\t010012AC\t0003\t0\t0\t0\t00000000\t0\t0\t0

@@ -2,30 +2,31 @@ import Synchronization
 
 @testable import Discovery
 
-/// An engine whose containers a test sets.
+/// A mock container engine.
 final class TestEngine: Sendable {
     private struct State {
         var containers = "[]"
-        /// The status of all answers; nil while nobody answers.
+        /// The status of all responses, or nil while the engine is unreachable.
         var status: Int?
         var version: String?
         var eventStatus = 200
         var requests: [String] = []
-        /// Who listens to events.
+        /// The event subscribers.
         var listeners: [(piece: @Sendable ([UInt8]) -> Void, end: AsyncStream<Void>.Continuation)] = []
     }
 
     private let state: Mutex<State>
 
-    /// An engine that speaks a version of the API; with another status it refuses everything, and with nil it is not there.
+    /// Creates an engine with an API version.
+    ///
+    /// A status other than 200 rejects all requests; nil makes it unreachable.
     init(version: String? = "1.44", status: Int? = 200, eventStatus: Int = 200) {
         state = Mutex(State(status: status, version: version, eventStatus: eventStatus))
     }
 
-    /// The paths that were asked for, without queries.
+    /// The requested paths, without queries.
     var requests: [String] { state.withLock { $0.requests } }
 
-    /// Whether somebody listens to events.
     var isHeard: Bool { state.withLock { !$0.listeners.isEmpty } }
 
     /// Sets the containers: elements of a list in JSON.
@@ -35,13 +36,13 @@ final class TestEngine: Sendable {
 
     func answer(with status: Int?) { state.withLock { $0.status = status } }
 
-    /// Tells events, each by itself.
+    /// Sends each event as a separate chunk.
     func tell(_ events: String...) {
         let listeners = state.withLock { $0.listeners }
         for event in events { for listener in listeners { listener.piece(Array("{\"Action\":\"\(event)\"}\n".utf8)) } }
     }
 
-    /// Ends the answers to all who listen to events.
+    /// Closes all event streams.
     func hangUp() {
         let listeners = state.withLock { state in
             defer { state.listeners = [] }
@@ -50,7 +51,9 @@ final class TestEngine: Sendable {
         for listener in listeners { listener.end.finish() }
     }
 
-    /// What an engine answers; events are told until it hangs up.
+    /// Handles a request.
+    ///
+    /// Event streams stay open until ``hangUp()``.
     func ask(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListAnswer {
         let (end, ender) = AsyncStream.makeStream(of: Void.self)
         let answer = state.withLock { state -> ListAnswer? in

@@ -1,23 +1,22 @@
-/// A question that a test's name server was asked.
+/// A query that the test DNS server received.
 struct AskedQuestion: Sendable, Hashable {
-    /// In lower case, without the final dot.
+    /// The lowercase name, without a trailing dot.
     var name: String
-    /// Such as 1 for A.
+    /// The record type, such as 1 for A.
     var type: Int
-    /// Whether it came over TCP.
     var isOverTCP: Bool
-    /// How long an answer over UDP may be, as the question says (RFC 6891); 512 where it does not.
+    /// The EDNS UDP payload size (RFC 6891), or 512 without EDNS.
     var lengthMax = 512
 }
 
-/// An answer of a test's name server.
+/// A response for the test DNS server to send.
 enum Said: Sendable {
-    /// These records, and additional ones that were not asked for.
+    /// Records for the answer and additional sections.
     case records([TestRecord], added: [TestRecord] = [])
     /// No records; `code` is the response code, such as 3 for a name that does not exist, and `lifetime` how long the zone lets
     /// this be cached.
     case nothing(code: Int = 0, lifetime: UInt32? = nil)
-    /// The answer is too long for UDP, in which these of its records have room.
+    /// A truncated response with the records that fit.
     case truncated([TestRecord] = [])
     /// No answer.
     case silence
@@ -44,7 +43,7 @@ struct TestRecord: Sendable {
     }
 }
 
-/// Messages of DNS (RFC 1035, 4) as a server writes them.
+/// Encodes and decodes DNS messages (RFC 1035 section 4) for the test server.
 enum DNSMessage {
     static func bytes(_ number: some FixedWidthInteger) -> [UInt8] {
         withUnsafeBytes(of: number.bigEndian) { Array($0) }

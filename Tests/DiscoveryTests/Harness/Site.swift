@@ -8,7 +8,7 @@ import Synchronization
 /// A resolver whose files and system calls a test provides.
 final class Site: Sendable {
     let resolver: Resolver
-    /// Names that the system was asked for.
+    /// The names passed to the system resolver.
     let askedOfSystem = Log()
     private let folder: String
     private let servers: [TestNameServer]
@@ -53,13 +53,13 @@ final class Site: Sendable {
         return await resolver.addresses(of: name)
     }
 
-    /// The same for an alias.
+    /// Resolves a CNAME, keeping the fixture alive.
     func alias(of name: String) async -> String? {
         defer { withExtendedLifetime(self) {} }
         return await resolver.alias(of: name)
     }
 
-    /// The same for services.
+    /// Resolves SRV records, keeping the fixture alive.
     func services(of name: String) async -> NameAnswer<ServiceRecord> {
         defer { withExtendedLifetime(self) {} }
         return await resolver.services(of: name)
@@ -76,7 +76,7 @@ final class Site: Sendable {
         else { throw TestFailure("write: \(errno)") }
     }
 
-    /// Texts that threads add.
+    /// A thread-safe list of strings.
     final class Log: Sendable {
         private let texts = Mutex<[String]>([])
         var all: [String] { texts.withLock { $0 } }
@@ -84,7 +84,7 @@ final class Site: Sendable {
     }
 }
 
-/// Addresses by their texts.
+/// Parses IP addresses.
 func addresses(_ texts: String...) -> [ScopedAddress] {
     texts.compactMap { ScopedAddress($0) }
 }

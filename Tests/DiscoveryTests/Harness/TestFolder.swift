@@ -1,6 +1,6 @@
 import Glibc
 
-/// A folder for a test's files.
+/// A temporary directory for a test's files.
 struct TestFolder {
     let path: String
 
@@ -15,7 +15,7 @@ struct TestFolder {
         path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Writes a file in place; the folder that its name begins with is made.
+    /// Writes a file in place, creating its parent directory.
     func write(_ name: String, _ text: String) throws {
         if let slash = name.firstIndex(of: "/") { mkdir("\(path)/\(name[..<slash])", 0o700) }
         let descriptor = open("\(path)/\(name)", O_WRONLY | O_CREAT | O_TRUNC, 0o600)
@@ -25,12 +25,12 @@ struct TestFolder {
         guard Glibc.write(descriptor, bytes, bytes.count) == bytes.count else { throw Failure(call: "write") }
     }
 
-    /// Puts a file or a link in the place of another.
+    /// Renames a file or link, replacing the destination.
     func move(_ name: String, to other: String) throws {
         guard rename("\(path)/\(name)", "\(path)/\(other)") == 0 else { throw Failure(call: "rename") }
     }
 
-    /// Makes a link that leads to another path.
+    /// Creates a symlink.
     func link(_ name: String, to other: String) throws {
         guard symlink(other, "\(path)/\(name)") == 0 else { throw Failure(call: "symlink") }
     }
@@ -45,7 +45,7 @@ struct TestFolder {
         guard unlink("\(path)/\(name)") == 0 else { throw Failure(call: "unlink") }
     }
 
-    /// Removes the folder with what it holds, two levels deep.
+    /// Removes the directory and its contents, two levels deep.
     func remove() { Self.remove(path, depth: 2) }
 
     private static func remove(_ path: String, depth: Int) {

@@ -4,16 +4,17 @@ import Synchronization
 
 @testable import Discovery
 
-/// A name server on this host, for UDP and TCP, whose answers a test chooses.
+/// A scripted local DNS server for UDP and TCP.
 final class TestNameServer: Sendable {
-    /// Where it listens.
     var endpoint: Endpoint { .ip("127.0.0.1", port: work.port) }
-    /// All questions so far, in their order.
+    /// The queries received so far, in order.
     var asked: [AskedQuestion] { work.asked.withLock { $0 } }
 
     private let work: Work
 
-    /// Answers by a script, which also gets the number of earlier times that the question was asked.
+    /// Creates a server.
+    ///
+    /// The script also receives the number of earlier identical queries.
     init(_ script: @escaping @Sendable (_ question: AskedQuestion, _ before: Int) -> Said) throws {
         work = try Work(script)
         guard OwnThread.start({ [work] in work.run() }) else { throw TestFailure("no thread") }

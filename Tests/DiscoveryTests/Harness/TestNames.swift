@@ -3,7 +3,7 @@ import Synchronization
 
 @testable import Discovery
 
-/// Names that a test changes.
+/// A mock resolver whose records a test can change.
 final class TestNames: NameLookup {
     private struct State {
         var hosts: [String: [String]]
@@ -17,19 +17,19 @@ final class TestNames: NameLookup {
     /// Hosts with their addresses.
     init(_ hosts: [String: [String]] = [:]) { state = Mutex(State(hosts: hosts)) }
 
-    /// The lifetime that answers have.
+    /// The TTL of results.
     var lifetime: Duration {
         get { state.withLock { $0.lifetime } }
         set { state.withLock { $0.lifetime = newValue } }
     }
 
-    /// Whether questions get no answer at all.
+    /// Whether queries get no response.
     var isSilent: Bool {
         get { state.withLock { $0.isSilent } }
         set { state.withLock { $0.isSilent = newValue } }
     }
 
-    /// Gives a host other addresses.
+    /// Replaces a host's addresses.
     func set(_ host: String, _ addresses: [String]) { state.withLock { $0.hosts[host] = addresses } }
 
     /// Gives a name SRV records.

@@ -2,7 +2,7 @@ import Glibc
 
 /// Sockets of a test on 127.0.0.1.
 enum TestSockets {
-    /// A socket for datagrams and one for connections, with one port that the kernel chose.
+    /// A UDP and a TCP socket on the same ephemeral port.
     static func pair() throws -> (datagrams: CInt, listener: CInt, port: Int) {
         // Another process may have the port for the other protocol.
         for _ in 0..<100 {

@@ -2,13 +2,13 @@ import Testing
 
 @testable import Discovery
 
-/// A list that outlives answers without one.
-@Suite("A list that is held")
+/// Tests keeping a stale list after empty or failed lookups.
+@Suite("Cached lists")
 struct HeldListTests {
     private static let start = ContinuousClock.now
     private static let hold = ListHold(empty: .seconds(60), failed: .seconds(600))
 
-    /// Takes answers at seconds, and gives what is in use after each.
+    /// Records results at the given seconds and returns the list in use after each.
     private func values(_ answers: [(Int, NameAnswer<Int>)], hold: ListHold = hold) -> [[Int]] {
         var list = HeldList<Int>()
         return answers.map { second, answer in
@@ -21,7 +21,7 @@ struct HeldListTests {
     private static let none = NameAnswer<Int>.none(reason: "no such name", lifetime: .zero)
     private static let failed = NameAnswer<Int>.failed(reason: "silence")
 
-    @Test("that there is nothing counts when it was said for long enough")
+    @Test("empty results clear the list after the hold time")
     func empty() {
         let answers = [(0, Self.some), (10, Self.none), (69, Self.none), (70, Self.none)]
         #expect(values(answers) == [[1, 2], [1, 2], [1, 2], []])
@@ -29,7 +29,7 @@ struct HeldListTests {
         #expect(values([(0, Self.some), (1, Self.none)], hold: ListHold(empty: .zero)) == [[1, 2], []])
     }
 
-    @Test("silence is no word that there is nothing")
+    @Test("a failure does not count as an empty result")
     func silence() {
         let answers = [
             (0, Self.some), (10, Self.none), (20, Self.failed), (100, Self.failed), (200, Self.none),
@@ -44,7 +44,7 @@ struct HeldListTests {
         #expect(values([(0, Self.some), (1, Self.failed), (1 << 30, Self.failed)], hold: forEver).last == [1, 2])
     }
 
-    @Test("a new list ends the wait")
+    @Test("a new list resets the hold time")
     func recovery() {
         let answers = [(0, Self.some), (10, Self.none), (60, Self.some), (80, Self.none), (139, Self.none)]
         #expect(values(answers).last == [1, 2])

@@ -2,8 +2,8 @@ import Testing
 
 @testable import Discovery
 
-/// When lists are looked up.
-@Suite("Lists that are watched")
+/// Tests lookup scheduling.
+@Suite("Lookup scheduling")
 struct WatchedListTests {
     private let start = ContinuousClock.now
     private let hold = ListHold(empty: .seconds(60), failed: nil)
@@ -27,7 +27,7 @@ struct WatchedListTests {
         return .infinity
     }
 
-    @Test("the records' lifetime decides within the bounds")
+    @Test("follows the TTL within the interval bounds")
     func lifetime() {
         #expect(wait(after: .found([1], lifetime: .seconds(5))) == 5)
         #expect(wait(after: .found([1], lifetime: .zero)) == 1)
@@ -37,7 +37,7 @@ struct WatchedListTests {
         #expect(wait(after: .found([1], lifetime: .zero), chance: 1) == 1)
     }
 
-    @Test("after failures it takes longer and longer, up to the bound")
+    @Test("backs off after failures, up to the maximum")
     func failures() {
         let failed = NameAnswer<Int>.failed(reason: "")
         #expect(wait(after: failed) == 1)
@@ -47,7 +47,7 @@ struct WatchedListTests {
         #expect(wait(after: failed, failed, .none(reason: "", lifetime: .zero), failed) == 1)
     }
 
-    @Test("a look-up that is under way is not begun again, and there is a limit")
+    @Test("limits lookups and does not repeat one in flight")
     func begun() {
         var lists = watched(["a", "b", "c"])
         let first = lists.begin(at: start, limit: 2)
@@ -58,7 +58,7 @@ struct WatchedListTests {
         #expect(!lists.areKnown)
     }
 
-    @Test("a failed connection brings the next look-up on, as often as the interval allows")
+    @Test("a connection failure advances the next lookup, down to the minimum interval")
     func hurry() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
@@ -71,7 +71,7 @@ struct WatchedListTests {
         #expect(lists.begin(at: start + .seconds(5), limit: 1) == ["a"])
     }
 
-    @Test("where a pool has nobody, its empty lists alone are looked up sooner")
+    @Test("a pool without backends refreshes only its empty lists early")
     func hurryEmpty() {
         var lists = watched(["a", "b"])
         lists.need(["c"], for: "other", at: start)
@@ -83,7 +83,7 @@ struct WatchedListTests {
         #expect(lists.begin(at: start + .seconds(1), limit: 3) == ["b"])
     }
 
-    @Test("a list that another pool needs, too, is looked up no later for that")
+    @Test("sharing a list with another pool does not delay its lookup")
     func shared() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)
@@ -93,7 +93,7 @@ struct WatchedListTests {
         #expect(lists.begin(at: start + .seconds(1), limit: 1) == ["a"])
     }
 
-    @Test("operators hear of each cause once")
+    @Test("reports each problem once")
     func news() {
         var lists = watched()
         func receive(_ answer: NameAnswer<Int>, at second: Int) -> ListNews? {
@@ -109,7 +109,7 @@ struct WatchedListTests {
         #expect(lists["a"]?.failures == 5)
     }
 
-    @Test("what no pool needs any more is kept for a while, and not looked up")
+    @Test("unused lists are retained for a while but not refreshed")
     func unused() {
         var lists = watched()
         _ = lists.begin(at: start, limit: 1)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Discovery
 
-/// Addresses of names by DNS.
+/// Tests A and AAAA lookups.
 @Suite struct AddressTests {
     @Test func bothFamiliesAreFoundWithTheShortestLifetime() async throws {
         let server = try TestNameServer { question, _ in
@@ -48,7 +48,7 @@ import Testing
         #expect(answer == .found(expected, lifetime: .seconds(60)))
     }
 
-    @Test("a longer answer over UDP may have been cut short without a word, as by Consul")
+    @Test("retries large responses over TCP, because Consul truncates silently")
     func longAnswersAreAskedForOverTCP() async throws {
         let records = (1...5).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let server = try TestNameServer { question, _ in
@@ -60,7 +60,7 @@ import Testing
         #expect(answer == .found(all, lifetime: .seconds(60)))
     }
 
-    @Test("a name whose answer was long is asked for over TCP alone, until it is short")
+    @Test("uses only TCP while a name's responses are large")
     func longAnswersAreExpected() async throws {
         let records = (1...5).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let isLong = Mutex(true)
@@ -91,7 +91,7 @@ import Testing
         #expect(answer == .found(addresses("10.0.0.1", "10.0.0.2", "10.0.0.3"), lifetime: .seconds(60)))
     }
 
-    @Test("where TCP is cut off, the records of answers that were cut are added up, until there is a whole one")
+    @Test("merges truncated responses while TCP is blocked")
     func cutAnswersAreUsed() async throws {
         let records = (1...40).map { TestRecord.a("app", [10, 0, 0, $0]) }
         let isTCPOpen = Mutex(false)
@@ -110,7 +110,7 @@ import Testing
         #expect(await count() == 1)
     }
 
-    @Test("an answer that was cut and has no record is no answer: the name may have many")
+    @Test("a truncated response without records is a failure")
     func cutAndEmptyIsNone() async throws {
         let server = try TestNameServer { question, _ in
             question.isOverTCP ? .silence : question.type == 1 ? .truncated() : .nothing()

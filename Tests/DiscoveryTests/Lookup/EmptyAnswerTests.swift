@@ -3,7 +3,7 @@ import Testing
 
 @testable import Discovery
 
-/// Names that have nothing, and servers that give no answer.
+/// Tests negative responses and failing servers.
 @Suite struct EmptyAnswerTests {
     private let empty = "DNS has no address for it"
 

@@ -5,8 +5,7 @@ import Testing
 
 @testable import Discovery
 
-/// Which family a host answers at.
-@Suite("The family that answers")
+@Suite("Address family probe")
 struct FamilyProbeTests {
     /// A socket of this host that refuses connections until it listens.
     private final class Place {
@@ -30,7 +29,7 @@ struct FamilyProbeTests {
                 bytes.withMemoryRebound(to: sockaddr.self) { getsockname(descriptor, $0.baseAddress, &size) }
             }
             try #require(status == 0)
-            // Both families have it at one place.
+            // The port is at the same offset for both families.
             self.port = Int(UInt16(bigEndian: name.sin6_port))
         }
 
@@ -38,7 +37,7 @@ struct FamilyProbeTests {
     }
 
     @Test(
-        "is that of IPv4 where both do",
+        "prefers IPv4 if both families are reachable",
         arguments: [
             (true, true, AddressFamily.ipv4), (true, false, .ipv4), (false, true, .ipv6), (false, false, nil),
         ] as [(Bool, Bool, AddressFamily?)]

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Discovery
 
-/// What resolv.conf(5) says is understood as the system's resolver does.
+/// Checks that resolv.conf(5) is parsed as the system resolver parses it.
 @Suite struct NameServerSettingsTests {
     @Test func theFileIsUnderstood() {
         let text = """

@@ -4,23 +4,23 @@ import Testing
 
 @testable import Discovery
 
-@Suite("Threads for what may wait")
+@Suite("Threads for blocking work")
 struct OwnThreadTests {
-    @Test("a thread that has done its work takes more")
+    @Test("reuses idle threads")
     func reuse() async {
         var threads: Set<String> = []
         for _ in 0..<200 { threads.insert(await OwnThread.value(of: Self.thread) ?? "") }
         #expect(threads.count < 100 && !threads.contains(""))
     }
 
-    /// What the kernel calls the thread that asks.
+    /// The kernel's name for the calling thread.
     @Sendable private static func thread() -> String {
         var text = [CChar](repeating: 0, count: 64)
         _ = readlink("/proc/thread-self", &text, text.count - 1)
         return CText.string(text)
     }
 
-    @Test("work that hangs holds up nothing else")
+    @Test("hung work does not block other work")
     func hanging() async {
         let gate = DispatchSemaphore(value: 0)
         defer { for _ in 0..<20 { gate.signal() } }

@@ -43,7 +43,7 @@ import Testing
         #expect(server.asked.map(\.name) == ["_acme-challenge.a.test", "_acme-challenge.odd.test", "a.test"])
     }
 
-    @Test("a target that is no host name is passed over, whatever bytes it has")
+    @Test("skips targets that are not valid hostnames")
     func targetsAreChecked() async throws {
         let bad: [[UInt8]] = [
             [4, 0x1B, 0x5B, 0x32, 0x4A, 0], [3, 0x61, 0x20, 0x62, 0], [2, 0xFF, 0xFE, 0], [3, 0x61, 0x0A, 0x62, 0], [0],
@@ -55,7 +55,7 @@ import Testing
         #expect(answer == .found([ServiceRecord(target: "good.test", port: 80)], lifetime: .seconds(60)))
     }
 
-    @Test("an answer with bytes that are no name is none", arguments: [[], [0xFF, 0xFF], [63, 0x61]] as [[UInt8]])
+    @Test("rejects a response with a malformed name", arguments: [[], [0xFF, 0xFF], [63, 0x61]] as [[UInt8]])
     func brokenAnswersAreNone(target: [UInt8]) async throws {
         let server = try TestNameServer { [name] _, _ in
             let good = TestRecord.service(name, [0, 0, 80], DNSMessage.name("good.test"))
@@ -68,7 +68,7 @@ import Testing
         }
     }
 
-    @Test("a service that is said not to exist has no records")
+    @Test("a root target means that the service does not exist")
     func aDotIsNoTarget() async throws {
         let server = try TestNameServer { [name] _, _ in .records([.service(name, [0, 0, 0], [0])]) }
         let answer = try await Site([server]).services(of: name)

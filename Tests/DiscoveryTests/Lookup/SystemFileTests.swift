@@ -3,7 +3,7 @@ import Testing
 
 @testable import Discovery
 
-/// What `/etc/hosts` and `/etc/resolv.conf` say, and the system itself.
+/// Tests `/etc/hosts`, `/etc/resolv.conf` and the system resolver fallback.
 @Suite struct SystemFileTests {
     private static func server() throws -> TestNameServer {
         try TestNameServer { question, _ in

@@ -2,20 +2,20 @@ import Testing
 
 @testable import Discovery
 
-/// What other nodes know where a node's own name servers do not answer.
-@Suite("Lists that other nodes tell")
+/// Tests falling back to peers when a node's DNS servers fail.
+@Suite("Lists from peers")
 struct MemberListTests {
     private static let start = ContinuousClock.now
     private static let hold = ListHold(empty: .seconds(60), failed: .seconds(600))
     private static let failed = NameAnswer<Int>.failed(reason: "silence")
 
-    /// Takes a failure at a second, beside a list that was this old then.
+    /// Records a failure at the given second, together with a peer's list of the given age.
     private func fail(_ list: inout HeldList<Int>, at second: Int, _ values: [Int], age: Int) {
         let told = values.isEmpty ? nil : AgedList(values: values, age: .seconds(age))
         _ = list.receive(Self.failed, or: told, at: Self.start + .seconds(second), hold: Self.hold)
     }
 
-    @Test("a younger list takes the place of the last one, and an older one does not")
+    @Test("only a newer list replaces the current one")
     func younger() {
         var list = HeldList<Int>()
         fail(&list, at: 0, [1], age: 30)
@@ -30,7 +30,7 @@ struct MemberListTests {
         #expect(list.values == [4] && list.trouble == nil)
     }
 
-    @Test("a list runs out by the age that it has anywhere")
+    @Test("a list expires by its cluster-wide age")
     func hold() {
         var list = HeldList<Int>()
         fail(&list, at: 0, [1], age: 0)

@@ -4,10 +4,9 @@ import Testing
 
 @testable import Discovery
 
-/// What backends a pool has.
-@Suite("The backends of a pool")
+@Suite("Pool composition")
 struct CompositionTests {
-    /// What is known, as far as a test says it.
+    /// The lookup results for a test.
     private struct Known {
         var hosts: [String: [String]] = [:]
         var services: [String: [ServiceRecord]] = [:]
@@ -80,7 +79,7 @@ struct CompositionTests {
         )
     }
 
-    @Test("of any other name each address is a backend, which keeps the host's name")
+    @Test("a name with several addresses becomes one backend per address")
     func several() throws {
         let known = Known(hosts: ["app": ["10.0.0.1", "10.0.0.2"], "six": ["fd00::1", "fd00::2"]])
         #expect(
@@ -96,7 +95,7 @@ struct CompositionTests {
         #expect(composed.backends.map(\.address) == [.host("app", port: 80), .host("app", port: 80)])
     }
 
-    @Test("or one for all addresses, if it says so")
+    @Test("addresses: one keeps a single backend")
     func one() throws {
         let known = Known(hosts: ["app": ["10.0.0.1", "10.0.0.2"]])
         #expect(
@@ -104,7 +103,7 @@ struct CompositionTests {
         )
     }
 
-    @Test("of both families it is IPv4 that counts, unless only IPv6 answers")
+    @Test("uses IPv4 unless only IPv6 is reachable")
     func families() throws {
         var known = Known(hosts: ["app": ["fd00::1", "fd00::2", "10.0.0.1"]])
         #expect(try backends(#"["app:80"]"#, known) == ["10.0.0.1:80=app:80 10.0.0.1:80"])
@@ -117,7 +116,7 @@ struct CompositionTests {
         )
     }
 
-    @Test("an address is one backend, that of the first entry which has it")
+    @Test("a duplicate address belongs to the first entry")
     func unique() throws {
         let known = Known(hosts: ["app": ["10.0.0.1", "10.0.0.2"], "other": ["10.0.0.2"], "third": ["10.0.0.3"]])
         #expect(
@@ -128,7 +127,7 @@ struct CompositionTests {
         )
     }
 
-    @Test("a name that nobody knows is a backend without an address, but for one in a list that was not asked for yet")
+    @Test("an unresolved name is kept, unless it is from a list and not yet looked up")
     func unknown() throws {
         let known = Known(files: ["/x": [ListedBackend(name: "new:80", address: .host("new", port: 80))]])
         let composed = try composed(#"["app:80", {file: /x}]"#, known)
@@ -136,7 +135,7 @@ struct CompositionTests {
         #expect(composed.hosts == ["app", "new"])
     }
 
-    @Test("SRV records bring ports, weights and tiers of backups")
+    @Test("SRV records provide ports, weights and backup tiers")
     func services() throws {
         let known = Known(
             hosts: ["b": ["10.0.0.2"], "c": ["10.0.0.3", "10.0.0.4"]],
@@ -163,7 +162,7 @@ struct CompositionTests {
     }
 
     @Test(
-        "shares of SRV records become weights",
+        "scales SRV weights",
         arguments: [
             ([33, 33, 33], 1, [1, 1, 1]), ([0, 0], 4, [4, 4]), ([10, 15], 1, [2, 3]), ([10, 20], 5, [5, 10]),
             ([0, 50, 100], 1, [1, 128, 256]), ([1, 65_535], 1, [1, 256]), ([1, 3], 200, [85, 256]),
@@ -195,7 +194,7 @@ struct CompositionTests {
         #expect(try backends(list, known, additions: [removed(.host("app", port: 80))]) == ["10.0.0.9:80"])
     }
 
-    @Test("what a pool cannot have is left out and told")
+    @Test("omits and reports invalid backends")
     func omitted() throws {
         let known = Known(
             files: [
@@ -209,11 +208,11 @@ struct CompositionTests {
         let composed = try composed("{file: /x}", known, keys: ", health_check: {port: 1}")
         #expect(composed.backends.map(\.name) == ["a"])
         #expect(
-            composed.omitted == ["unix:/x: the pool can have no Unix sockets", "a: another backend has its name"]
+            composed.omitted == ["unix:/x: the pool cannot use Unix sockets", "a: duplicate backend name"]
         )
     }
 
-    @Test("a pool has as many backends as a configuration may give it")
+    @Test("enforces the maximum number of backends")
     func limit() throws {
         let many = (1...5_000).map { ListedBackend(name: "a:\($0)", address: .ip("10.0.0.1", port: $0)) }
         let composed = try composed("[{file: /x}, b:1]", Known(hosts: ["b": ["10.0.0.2"]], files: ["/x": many]))

@@ -6,9 +6,9 @@ import Testing
 @testable import Discovery
 
 /// Lists of backends at URLs.
-@Suite("Lists that are fetched")
+@Suite("Backend lists from URLs")
 struct RemoteListTests {
-    /// A server whose answers a test sets.
+    /// A mock HTTP server.
     private final class Server: Sendable {
         private struct State {
             var answer = ListAnswer.failed(reason: "connection refused")
@@ -17,13 +17,13 @@ struct RemoteListTests {
 
         private let state = Mutex(State())
 
-        /// The fields of all requests, their names in lower case.
+        /// The headers of all requests, with lowercase names.
         var requests: [[String: String]] { state.withLock { $0.requests } }
 
-        /// The fields of the last request that ask for another version.
+        /// The conditional headers of the last request.
         var lastVersion: [String: String]? { requests.last?.filter { $0.key.hasPrefix("if-") } }
 
-        /// What is answered from now on.
+        /// Sets the response to later requests.
         func set(_ body: String, status: Int = 200, _ fields: (String, String)...) {
             let answer = ListAnswer.answer(
                 status: status,
@@ -66,7 +66,7 @@ struct RemoteListTests {
     }
 
     @Test(
-        "the server is told which version is known",
+        "sends conditional requests",
         arguments: [
             ([("etag", "\"1\"")], ["if-none-match": "\"1\""]),
             ([("etag", "\"1\""), ("last-modified", "Mon"), ("date", "Tue")], ["if-none-match": "\"1\""]),
@@ -85,7 +85,7 @@ struct RemoteListTests {
         #expect(server.requests[0]["accept-encoding"] == "identity" && server.lastVersion == [:])
     }
 
-    @Test("what has not changed is not sent again, and a reload that changes nothing forgets nothing")
+    @Test("an unchanged list is not downloaded again, even after a reload")
     func unchanged() async throws {
         let server = Server()
         let lists = try Self.lists(server)
@@ -94,14 +94,14 @@ struct RemoteListTests {
         server.set("", status: 304)
         #expect(await lists.look(at: Self.place).answer == Self.one)
         server.set("bad gateway", status: 502)
-        #expect(await lists.look(at: Self.place).answer == .failed(reason: "is answered with status 502"))
+        #expect(await lists.look(at: Self.place).answer == .failed(reason: "returned status 502"))
         server.set("", status: 304)
         #expect(lists.apply(try Self.configuration()) == [])
         #expect(await lists.look(at: Self.place).answer == Self.one)
         #expect(server.lastVersion == ["if-none-match": "1"])
     }
 
-    @Test("a reload that changes how a list is fetched has it sent whole")
+    @Test("changed fetch settings cause an unconditional request")
     func changed() async throws {
         let server = Server()
         let lists = try Self.lists(server, ", headers: {authorization: one}")
@@ -114,15 +114,15 @@ struct RemoteListTests {
         #expect(server.requests[1]["accept"] == "text/plain" && server.lastVersion == [:])
     }
 
-    @Test("whatever is no list has a reason")
+    @Test("reports the reason for each invalid response")
     func faults() async throws {
         let server = Server()
         let lists = try Self.lists(server)
         let cases: [(String, Int, (String, String), String)] = [
-            ("", 404, ("a", "b"), "is answered with status 404"), ("", 304, ("a", "b"), "is answered with status 304"),
-            ("", 302, ("location", "ftp://a"), "is redirected to what is no URL"),
-            ("<html>", 200, ("content-type", "text/html; charset=utf-8"), "is a page of HTML"),
-            ("x", 200, ("content-encoding", "gzip"), "is compressed"),
+            ("", 404, ("a", "b"), "returned status 404"), ("", 304, ("a", "b"), "returned status 304"),
+            ("", 302, ("location", "ftp://a"), "redirects to an invalid URL"),
+            ("<html>", 200, ("content-type", "text/html; charset=utf-8"), "is an HTML page"),
+            ("x", 200, ("content-encoding", "gzip"), "is unexpectedly compressed"),
             ("{\"error\": 1}", 200, ("a", "b"), "got a mapping"),
             ("[10.0.0.1]", 200, ("a", "b"), "http://a/x:1:2: error: [0]: must be HOST:PORT"),
         ]
@@ -147,7 +147,7 @@ struct RemoteListTests {
         )
     }
 
-    @Test("a start has the list, also when operators' decisions are known before", .timeLimit(.minutes(3)))
+    @Test("loads the list at startup, even if overrides arrive first", .timeLimit(.minutes(3)))
     func start() async throws {
         let server = Server()
         server.set("- 10.0.0.1:1\n")
@@ -159,7 +159,7 @@ struct RemoteListTests {
         #expect(discovery.report.map(\.failures) == [0])
     }
 
-    @Test("a pool follows its list, keeps the last one, and is told one by other nodes", .timeLimit(.minutes(3)))
+    @Test("a pool follows its list, keeps the last one and falls back to peers", .timeLimit(.minutes(3)))
     func pool() async throws {
         let server = Server()
         let discovery = Self.discovery(server)
@@ -177,14 +177,14 @@ struct RemoteListTests {
             await discovery.run { for pool in discovery.takeChanges() { teller.yield(pool.backends.map(\.name)) } }
         }
         defer { run.cancel() }
-        // Another host does not say what this one's sockets are for.
+        // A remote list must not name local Unix sockets.
         server.set("[10.0.0.3:1, 10.0.0.4:1, \"unix:/run/x\"]")
         for await list in changes where list == ["10.0.0.3:1", "10.0.0.4:1"] { break }
         let report = discovery.report[0]
         #expect(report.kind == .url && report.name == "http://a/x" && report.state == .current && report.count == 3)
         #expect(discovery.backends { $0 == Self.place }?.values.count == 3)
         server.set("[10.0.0.5:1]")
-        // What a reload has changed is asked for at once; the reload itself may have the answer already.
+        // A reload refetches a changed list immediately, and may already return the result.
         teller.yield(try await backends(", interval: 24h, headers: {authorization: new}"))
         for await list in changes where list == ["10.0.0.5:1"] { break }
     }
