@@ -1,7 +1,7 @@
 extension Array {
-    /// The index of the first element for which a condition holds, or else the count; a binary search.
+    /// Binary-searches for the first element that satisfies a predicate, returning `count` if none does.
     ///
-    /// The condition has to hold for all elements behind that one.
+    /// All later elements must satisfy it too.
     @inlinable
     package func partitionPoint(where holds: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)

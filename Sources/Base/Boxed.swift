@@ -1,6 +1,6 @@
-/// Keeps a large optional value outside of the struct that has it, where it takes 8 bytes then.
+/// Stores a large optional value on the heap, copy-on-write, so that it takes 8 bytes inline.
 ///
-/// It is for structs of which there are thousands, and for what most of them lack. Copies share the value until one changes it.
+/// Use it for rarely set properties of structs with thousands of instances.
 @propertyWrapper
 @usableFromInline
 package struct Boxed<Value> {

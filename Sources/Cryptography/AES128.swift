@@ -1,8 +1,8 @@
 import CNettle
 
-/// AES-128 (FIPS 197) on single blocks, for values that fill one and never repeat.
+/// Single-block AES-128 (FIPS 197), for 16-byte values that never repeat.
 package struct AES128: Sendable {
-    /// Bytes of a key, and of a block.
+    /// The key and block size in bytes.
     package static let size = 16
 
     private var encryption = aes128_ctx()

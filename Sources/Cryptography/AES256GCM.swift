@@ -1,22 +1,22 @@
 import CNettle
 
-/// AES-256-GCM (NIST SP 800-38D): encrypts bytes, and authenticates both these and further unencrypted ones.
+/// AES-256-GCM authenticated encryption (NIST SP 800-38D).
 ///
-/// No nonce may be used twice with one key.
+/// Never reuse a nonce with the same key.
 package enum AES256GCM {
     package static let keySize = 32
     package static let nonceSize = 12
-    /// Bytes by which encryption makes a text longer.
+    /// The size in bytes of the tag appended to the ciphertext.
     package static let tagSize = 16
 
-    /// Encrypts.
+    /// Encrypts and authenticates a message.
     ///
     /// - Parameters:
-    ///   - plain: The bytes to encrypt.
+    ///   - plaintext: The bytes to encrypt.
     ///   - key: ``keySize`` bytes.
     ///   - nonce: ``nonceSize`` bytes that were never used with this key.
-    ///   - authentic: Bytes that are sent unencrypted, and must arrive unchanged.
-    /// - Returns: The ciphertext followed by the tag; nil for a key or a nonce of another size.
+    ///   - associatedData: Bytes that are authenticated but not encrypted.
+    /// - Returns: The ciphertext followed by the tag; nil if the key or nonce has the wrong size.
     package static func seal(
         _ plain: [UInt8],
         key: SymmetricKey,
@@ -32,9 +32,7 @@ package enum AES256GCM {
         }
     }
 
-    /// Decrypts what ``seal(_:key:nonce:authenticating:)`` gave, with the same key, nonce and authentic bytes.
-    ///
-    /// - Returns: The decrypted bytes; nil when anything was changed.
+    /// Decrypts the output of ``seal(_:key:nonce:authenticating:)``; nil if authentication fails.
     package static func open(
         _ sealed: ArraySlice<UInt8>,
         key: SymmetricKey,

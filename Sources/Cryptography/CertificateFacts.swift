@@ -1,25 +1,21 @@
 import CGnuTLS
 
-/// The contents of a certificate that are needed here.
+/// The X.509 certificate fields that Apus uses.
 package struct CertificateFacts: Sendable, Equatable {
-    /// DNS names, as they are written, and addresses that it is for.
+    /// The subject alternative names: DNS names and IP addresses.
     package var names: [CertificateName] = []
-    /// From when it is valid, in seconds since 1970.
+    /// The start of validity, in Unix seconds.
     package var notBefore: Int
-    /// Until when it is valid, in seconds since 1970.
+    /// The end of validity, in Unix seconds.
     package var notAfter: Int
-    /// Who issued it, as `CN=E7,O=Let's Encrypt,C=US`.
+    /// The issuer's distinguished name, such as `CN=E7,O=Let's Encrypt,C=US`.
     package var issuer: String
-    /// The identifier of the issuer's key; empty where it has none.
+    /// The authority key identifier; empty if absent.
     package var authorityKey: [UInt8]
-    /// Its number, with the zero that may stand before a positive one.
+    /// The serial number, including any leading zero byte.
     package var serial: [UInt8]
 
-    /// Reads the first certificate of a text in PEM; nil when there is none, or it does not belong to the key.
-    ///
-    /// - Parameters:
-    ///   - pem: The certificate with its chain.
-    ///   - key: The key that it has to be for.
+    /// Parses the first certificate of a PEM chain; nil if there is none or it does not match `key`.
     package init?(pem: [UInt8], key: SigningKey) {
         var made: gnutls_x509_crt_t?
         guard let key = LibraryKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
@@ -56,7 +52,7 @@ package struct CertificateFacts: Sendable, Equatable {
         }
     }
 
-    /// The common name of the authority that signed the last certificate of a text in PEM; nil without one.
+    /// The issuer's common name of the last certificate in a PEM chain, if any.
     package static func chainEnd(of pem: [UInt8]) -> String? {
         let mark = "-----BEGIN CERTIFICATE-----"
         var made: gnutls_x509_crt_t?

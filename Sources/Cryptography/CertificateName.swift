@@ -1,13 +1,13 @@
 import CGnuTLS
 
-/// Whom a certificate is for: one of its subject alternative names.
+/// A subject alternative name.
 package enum CertificateName: Sendable, Equatable {
     /// A DNS name as it is written.
     case host(String)
     /// The 4 or 16 bytes of an IP address.
     case address([UInt8])
 
-    /// What the library calls it.
+    /// The GnuTLS name type.
     var kind: gnutls_x509_subject_alt_name_t {
         switch self {
         case .host: GNUTLS_SAN_DNSNAME
@@ -15,7 +15,7 @@ package enum CertificateName: Sendable, Equatable {
         }
     }
 
-    /// How a certificate holds it.
+    /// The name as encoded in a certificate.
     var bytes: [UInt8] {
         switch self {
         case .host(let name): Array(name.utf8)

@@ -1,6 +1,6 @@
 import CGnuTLS
 
-/// Requests for certificates (PKCS #10).
+/// Creates certificate signing requests (PKCS #10).
 package enum CertificateRequest {
     /// A request for DNS names and IP addresses, signed by the key that the certificate will be for.
     ///

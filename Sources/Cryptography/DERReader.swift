@@ -1,9 +1,8 @@
-/// Reads values of DER (ITU-T X.690) one behind the other.
+/// Reads consecutive DER values (ITU-T X.690).
 package struct DERReader {
     /// The bytes that were not read yet.
     package private(set) var rest: ArraySlice<UInt8>
 
-    /// A reader at the first value.
     package init(_ bytes: ArraySlice<UInt8>) {
         self.rest = bytes
     }
@@ -14,13 +13,13 @@ package struct DERReader {
         return copy.take(tag: tag)
     }
 
-    /// Moves over the next value if it has this tag, and returns its content.
+    /// Consumes the next value if it has this tag, and returns its content.
     package mutating func take(tag: UInt8) -> ArraySlice<UInt8>? {
         guard self.rest.first == tag else { return nil }
         return self.takeAny()?.content
     }
 
-    /// Moves over the next value, whatever its tag is; nil for what is none, and at the end.
+    /// Consumes the next value with any tag; nil at the end or for malformed input.
     package mutating func takeAny() -> (whole: ArraySlice<UInt8>, content: ArraySlice<UInt8>)? {
         var rest = self.rest.dropFirst()
         guard let first = rest.popFirst() else { return nil }
@@ -38,12 +37,12 @@ package struct DERReader {
         return (whole, content)
     }
 
-    /// An object identifier as its numbers with dots (section 8.19).
+    /// Formats an object identifier in dotted notation (section 8.19).
     package static func dotted(_ identifier: ArraySlice<UInt8>) -> String {
         var numbers: [UInt64] = []
         var number: UInt64 = 0
         for byte in identifier {
-            // No identifier in use has such large numbers; what does not fit is cut off.
+            // Arcs beyond 64 bits are truncated; no OID in use has them.
             number = number &<< 7 | UInt64(byte & 0x7F)
             guard byte & 0x80 == 0 else { continue }
             if numbers.isEmpty {

@@ -1,16 +1,16 @@
 import CNettle
 
-/// Encrypts for one receiver, by a key exchange with X25519 (RFC 7748) whose keys both sides forget at once.
+/// Encrypts for one receiver with an ephemeral X25519 key exchange (RFC 7748).
 ///
-/// The receiver makes an ``Offer`` and sends its public key, for which the sender encrypts. So somebody who has recorded the
-/// traffic cannot decrypt it, even with all long-term keys of both sides. This does not authenticate the other side: both
-/// messages have to be authenticated by other means.
+/// The receiver creates an ``Offer`` and sends its public key. This gives forward secrecy: recorded traffic stays
+/// secret even if all long-term keys leak. It does not authenticate the peer, so both messages must be authenticated
+/// separately.
 package enum EphemeralSeal {
-    /// Bytes of a public or a private part.
+    /// The size in bytes of a public or private key.
     package static let keySize = 32
     private static let salt = Array("apus ephemeral 1".utf8)
 
-    /// The receiver's keys, which it keeps until the answer arrives.
+    /// The receiver's ephemeral key pair, kept until the response arrives.
     package struct Offer: Sendable {
         private let secret: [UInt8]
         /// The key that is sent to the other side.
@@ -43,13 +43,13 @@ package enum EphemeralSeal {
         }
     }
 
-    /// Seals bytes for an offer.
+    /// Encrypts bytes for an offer.
     ///
     /// - Parameters:
-    ///   - plain: The bytes.
-    ///   - publicKey: The offer's public part.
+    ///   - plain: The plaintext.
+    ///   - publicKey: The offer's public key.
     ///   - secret: ``keySize`` random bytes that are used once.
-    /// - Returns: This side's public key followed by the encrypted bytes; nil for keys of a wrong size.
+    /// - Returns: The sender's public key followed by the ciphertext; nil for keys of the wrong size.
     package static func seal(_ plain: [UInt8], for publicKey: [UInt8], secret: [UInt8]) -> [UInt8]? {
         guard publicKey.count == keySize, let own = Offer(secret: secret),
             let key = own.key(with: publicKey, asker: publicKey, answerer: own.publicKey),

@@ -24,19 +24,18 @@ package enum SHA1 {
     }
 }
 
-/// HMAC-SHA256 (RFC 2104): a code that only owners of the key can compute.
+/// HMAC-SHA256 (RFC 2104).
 package struct HMACSHA256: Sendable {
-    /// The state after the key, from which each code begins.
+    /// The precomputed state after absorbing the key.
     private let keyed: hmac_sha256_ctx
 
-    /// The codes of a key.
     package init(key: SymmetricKey) {
         var state = hmac_sha256_ctx()
         nettle_hmac_sha256_set_key(&state, key.bytes.count, key.bytes)
         keyed = state
     }
 
-    /// The code of bytes: ``SHA256/byteCount`` bytes.
+    /// Returns the MAC of a message, ``SHA256/byteCount`` bytes long.
     package func code(of bytes: [UInt8]) -> [UInt8] {
         var state = keyed
         nettle_hmac_sha256_update(&state, bytes.count, bytes)
@@ -44,7 +43,7 @@ package struct HMACSHA256: Sendable {
     }
 }
 
-/// HKDF-SHA256 (RFC 5869): keys for single purposes, made from one secret.
+/// HKDF-SHA256 key derivation (RFC 5869).
 package enum HKDFSHA256 {
     /// Derives a key.
     ///
@@ -70,7 +69,7 @@ package enum HKDFSHA256 {
     }
 }
 
-/// The bytes that `write` writes.
+/// Allocates `count` bytes for `write` to fill.
 private func digest(of count: Int, _ write: (UnsafeMutablePointer<UInt8>) -> Void) -> [UInt8] {
     [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
         guard let start = buffer.baseAddress else { return }

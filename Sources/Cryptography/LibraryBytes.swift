@@ -1,8 +1,8 @@
 import CGnuTLS
 
-/// Bytes on their way to GnuTLS and back.
+/// Passes byte arrays to and from GnuTLS.
 enum LibraryBytes {
-    /// Calls something with bytes that the library only reads.
+    /// Calls a closure with a read-only datum for the bytes.
     static func lend<Result>(_ bytes: ArraySlice<UInt8>, _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
         bytes.withUnsafeBufferPointer { buffer in
             var datum = gnutls_datum_t(
@@ -13,12 +13,11 @@ enum LibraryBytes {
         }
     }
 
-    /// The same for a whole array.
     static func lend<Result>(_ bytes: [UInt8], _ use: (UnsafePointer<gnutls_datum_t>) -> Result) -> Result {
         self.lend(bytes[...], use)
     }
 
-    /// The bytes that the library makes; nil when it makes none.
+    /// Copies and frees a datum that GnuTLS allocates; nil on failure.
     static func take(_ make: (UnsafeMutablePointer<gnutls_datum_t>) -> CInt) -> [UInt8]? {
         var datum = gnutls_datum_t()
         guard make(&datum) == GNUTLS_E_SUCCESS else { return nil }
@@ -26,7 +25,7 @@ enum LibraryBytes {
         return Array(UnsafeBufferPointer(start: datum.data, count: Int(datum.size)))
     }
 
-    /// The bytes that the library writes into a buffer; nil when there are none.
+    /// Returns the bytes that GnuTLS writes into a buffer; nil on failure.
     static func read(max: Int = 1_024, _ write: (UnsafeMutableRawPointer?, UnsafeMutablePointer<Int>) -> CInt)
         -> [UInt8]?
     {

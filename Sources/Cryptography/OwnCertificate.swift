@@ -2,14 +2,14 @@ import CGnuTLS
 
 /// Self-signed certificates.
 package enum OwnCertificate {
-    /// A certificate for DNS names and IP addresses.
+    /// Creates a certificate for DNS names and IP addresses.
     ///
     /// - Parameters:
-    ///   - names: The names, at least one.
+    ///   - names: At least one name.
     ///   - key: The certificate's key, which also signs it.
-    ///   - validity: Seconds since 1970.
-    ///   - proof: The hash that proves control of the names to an authority (RFC 8737, 3); nil in other certificates.
-    /// - Returns: PEM; nil when the library fails.
+    ///   - validity: The validity period in Unix seconds.
+    ///   - challengeDigest: The key authorization hash for TLS-ALPN-01 (RFC 8737, 3); otherwise nil.
+    /// - Returns: PEM; nil if GnuTLS fails.
     package static func pem(
         names: [CertificateName],
         key: SigningKey,
@@ -46,7 +46,7 @@ package enum OwnCertificate {
             )
         }
         if let proof {
-            // An octet string, in an extension that nobody may ignore.
+            // The critical acmeIdentifier extension, which holds an OCTET STRING.
             let value = [4, UInt8(truncatingIfNeeded: proof.count)] + proof
             let identifier = "1.3.6.1.5.5.7.1.31"
             results.append(gnutls_x509_crt_set_extension_by_oid(certificate, identifier, value, value.count, 1))

@@ -1,24 +1,24 @@
 import CGnuTLS
 
-/// A private key on the curve P-256, for certificates and for signed requests; never logged.
+/// A P-256 private key for certificates and signed requests; never logged.
 package struct SigningKey: Sendable, Equatable {
     /// Bytes of a coordinate, and of each half of a signature.
     private static let coordinateSize = 32
 
     /// PKCS #8 in PEM, without a passphrase.
     package let pem: [UInt8]
-    /// The first coordinate of the public key, 32 bytes.
+    /// The public key's x coordinate, 32 bytes.
     package let x: [UInt8]
-    /// The second one.
+    /// The public key's y coordinate, 32 bytes.
     package let y: [UInt8]
 
-    /// Reads a key; nil for anything but one on this curve.
+    /// Parses a PEM key; nil unless it is a P-256 key.
     package init?(pem: [UInt8]) {
         guard let key = LibraryKey(pem: pem) else { return nil }
         self.init(key, pem: pem)
     }
 
-    /// Makes a new key, with the library's random numbers; nil when the system has none.
+    /// Generates a key; nil if no randomness is available.
     package static func make() -> SigningKey? {
         guard let key = LibraryKey.make(), let pem = key.pem else { return nil }
         return SigningKey(key, pem: pem)
@@ -31,9 +31,9 @@ package struct SigningKey: Sendable, Equatable {
         self.y = y
     }
 
-    /// Signs by ECDSA with SHA-256; the same message always has the same signature (RFC 6979).
+    /// Signs with deterministic ECDSA and SHA-256 (RFC 6979).
     ///
-    /// - Returns: Both halves, 32 bytes each, as JSON Web Signatures have them; nil only when the library fails.
+    /// - Returns: R and S, 32 bytes each, as in JWS; nil only if GnuTLS fails.
     package func signature(of message: [UInt8]) -> [UInt8]? {
         guard let signed = LibraryKey(pem: pem)?.signature(of: message) else { return nil }
         var (r, s) = (gnutls_datum_t(), gnutls_datum_t())
@@ -45,7 +45,7 @@ package struct SigningKey: Sendable, Equatable {
         return first + second
     }
 
-    /// A number with as many bytes as the curve's; nil for one that is greater.
+    /// Left-pads a number to the coordinate size; nil if it is too large.
     private static func padded(_ number: [UInt8]) -> [UInt8]? {
         let digits = number.drop { $0 == 0 }
         guard digits.count <= coordinateSize else { return nil }
@@ -56,7 +56,7 @@ package struct SigningKey: Sendable, Equatable {
     package static func == (left: SigningKey, right: SigningKey) -> Bool { areEqual(left.pem, right.pem) }
 }
 
-/// A private key as an object of GnuTLS.
+/// Owns a GnuTLS private key.
 final class LibraryKey {
     let key: gnutls_x509_privkey_t
 
@@ -88,7 +88,7 @@ final class LibraryKey {
         }
     }
 
-    /// The public key; nil for one of another kind.
+    /// The public key; nil unless the curve is P-256.
     var coordinates: (x: [UInt8], y: [UInt8])? {
         var curve = GNUTLS_ECC_CURVE_INVALID
         var parts = [gnutls_datum_t(), gnutls_datum_t(), gnutls_datum_t()]
@@ -103,7 +103,7 @@ final class LibraryKey {
         return (bytes[0], bytes[1])
     }
 
-    /// A signature as certificates have it.
+    /// A DER-encoded signature.
     func signature(of message: [UInt8]) -> [UInt8]? {
         var made: gnutls_privkey_t?
         guard gnutls_privkey_init(&made) == GNUTLS_E_SUCCESS, let signer = made else { return nil }

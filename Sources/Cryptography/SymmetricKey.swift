@@ -4,7 +4,6 @@ import CNettle
 package struct SymmetricKey: Sendable, Equatable {
     let bytes: [UInt8]
 
-    /// A key of these bytes.
     package init(data bytes: [UInt8]) {
         self.bytes = bytes
     }
@@ -15,7 +14,7 @@ package struct SymmetricKey: Sendable, Equatable {
     }
 }
 
-/// Whether two secrets are equal; the time only depends on their length.
+/// Compares two secrets in time that depends only on their length.
 package func areEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
     left.count == right.count && nettle_memeql_sec(left, right, left.count) != 0
 }

@@ -1,23 +1,23 @@
 import CGnuTLS
 
-/// Certificates that are trusted by themselves, whoever has issued them.
+/// Certificates that are trusted directly, whoever issued them.
 ///
-/// The TLS library trusts an intermediate authority only where it also knows the root above it.
+/// The TLS library trusts an intermediate CA only if it also has the root.
 package final class TrustAnchors: @unchecked Sendable {
-    /// What a certificate must be for, by object identifier (RFC 5280 section 4.2.1.12).
+    /// The required extended key usage, by OID (RFC 5280 section 4.2.1.12).
     package enum Purpose: String {
         case client = "1.3.6.1.5.5.7.3.2"
         case server = "1.3.6.1.5.5.7.3.1"
     }
 
-    // Only read once it is made, which several threads may do.
+    // Read-only after initialization, so threads may share it.
     private let list: gnutls_x509_trust_list_t
     private let depth: Int?
 
-    /// Nil where each certificate, in DER, leads to a root among them: the TLS library can verify by those itself.
+    /// Returns nil if the TLS library suffices, because every DER certificate chains to a root in the set.
     ///
-    /// `isNeeded`: Whether they are made all the same, for connections that the TLS library does not verify. `depth`: How many
-    /// other authorities may stand between a certificate and one of these; the TLS library has no such limit.
+    /// `isNeeded` forces creation, for connections that the TLS library does not verify. `depth` limits the number of
+    /// intermediate CAs, which the TLS library cannot do.
     package init?(_ certificates: [[UInt8]], isNeeded: Bool = false, depth: Int? = nil) {
         let known = certificates.compactMap { LibraryCertificate(der: $0) }
         let names = Set(known.map(\.subject))
@@ -35,7 +35,7 @@ package final class TrustAnchors: @unchecked Sendable {
 
     deinit { gnutls_x509_trust_list_deinit(self.list, 1) }
 
-    /// Whether a certificate is good now: the first of a chain in DER, which leads to one of these.
+    /// Whether the leaf of a DER chain is currently valid and chains to one of the anchors.
     package func verify(_ chain: [[UInt8]], for purpose: Purpose) -> Bool {
         let shown = chain.compactMap { LibraryCertificate(der: $0) }
         guard !shown.isEmpty, shown.count == chain.count else { return false }
@@ -63,7 +63,7 @@ package final class TrustAnchors: @unchecked Sendable {
         return withExtendedLifetime(certificates) { result >= 0 && status == 0 }
     }
 
-    /// The first certificate and so many of the authorities above it, in whatever order these were shown.
+    /// The leaf and up to `depth` of its issuers, whatever order they were presented in.
     private static func path(in shown: [LibraryCertificate], depth: Int) -> [LibraryCertificate] {
         var (path, rest) = (Array(shown.prefix(1)), shown.dropFirst())
         while path.count <= depth, let next = rest.firstIndex(where: { $0.subject == path.last?.issuer }) {

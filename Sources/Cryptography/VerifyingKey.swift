@@ -1,8 +1,8 @@
 import CNettle
 
-/// A public key that signatures are checked with.
+/// A public key for verifying signatures.
 package enum VerifyingKey: Sendable, Hashable {
-    /// A key for RSA, whose numbers have the highest byte first.
+    /// An RSA key with big-endian numbers.
     case rsa(modulus: [UInt8], exponent: [UInt8])
     /// A key for ECDSA: both coordinates of a point, each padded to the size of the curve.
     case curve(Curve, point: [UInt8])
@@ -69,7 +69,7 @@ package enum VerifyingKey: Sendable, Hashable {
         }
     }
 
-    /// A hash of SHA-2 with its name, in DER (RFC 8017 section 9.2).
+    /// The DER DigestInfo of a SHA-2 hash (RFC 8017 section 9.2).
     private static func info(of digest: [UInt8]) -> [UInt8] {
         let size = UInt8(digest.count)
         let name: [UInt8] = [0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, size / 16 - 1]
@@ -77,17 +77,17 @@ package enum VerifyingKey: Sendable, Hashable {
     }
 }
 
-/// The algorithms of signatures by their names in JSON Web Signatures (RFC 7518 section 3.1 and RFC 8037).
+/// JWS signature algorithms (RFC 7518 section 3.1 and RFC 8037).
 package enum SignatureAlgorithm: String, Sendable, CaseIterable {
-    /// RSA by PKCS #1 version 1.5.
+    /// RSASSA-PKCS1-v1_5.
     case rs256 = "RS256"
     case rs384 = "RS384"
     case rs512 = "RS512"
-    /// RSA by PSS.
+    /// RSASSA-PSS.
     case ps256 = "PS256"
     case ps384 = "PS384"
     case ps512 = "PS512"
-    /// ECDSA, each with a curve of its own.
+    /// ECDSA with P-256, P-384 and P-521.
     case es256 = "ES256"
     case es384 = "ES384"
     case es512 = "ES512"

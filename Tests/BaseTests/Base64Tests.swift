@@ -5,7 +5,7 @@ import Testing
 @Suite("Base64")
 struct Base64Tests {
     @Test(
-        "bytes have the texts of RFC 4648, section 10",
+        "the test vectors of RFC 4648 section 10 match",
         arguments: [
             ("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg=="), ("fooba", "Zm9vYmE="),
             ("foobar", "Zm9vYmFy"),
@@ -19,7 +19,7 @@ struct Base64Tests {
         #expect(Base64.decodeEither(Array(short.utf8)) == Array(bytes.utf8))
     }
 
-    @Test("the forms differ in two digits")
+    @Test("the alphabets differ in two characters")
     func alphabets() {
         let bytes: [UInt8] = [0xFB, 0xEF, 0xFF]
         #expect(Base64.text(of: bytes) == "++//")
@@ -29,14 +29,14 @@ struct Base64Tests {
         #expect(Base64.decodeEither(Array("+-/_".utf8)) == bytes)
     }
 
-    @Test("bytes have one text only", arguments: 0...33)
+    @Test("only the canonical encoding is accepted", arguments: 0...33)
     func strictness(count: Int) {
         var maker = InputMaker(seed: UInt64(count))
         let bytes = (0..<count).map { _ in UInt8(truncatingIfNeeded: maker.next()) }
         let text = Base64.encode(bytes, as: .url)
         #expect(Base64.decode(text, as: .url) == bytes)
         for bad in "=+/ \0".utf8 { #expect(Base64.decode(text + [bad], as: .url) == nil) }
-        // A digit that is left over, or bits that are.
+        // A trailing digit or nonzero trailing bits.
         if count % 3 == 0 { #expect(Base64.decode(text + Array("A".utf8), as: .url) == nil) }
         if count % 3 == 1 { #expect(Base64.decode(Array(text.dropLast()) + Array("_".utf8), as: .url) == nil) }
         let padded = Base64.encode(bytes)

@@ -3,9 +3,9 @@ import Dispatch
 import Glibc
 import Testing
 
-@Suite("Files that people name")
+@Suite("Reading file contents")
 struct NamedFileTests {
-    /// A folder of a test, gone with it.
+    /// A temporary directory, removed after the test.
     private final class Folder {
         let path: String
 
@@ -19,7 +19,7 @@ struct NamedFileTests {
             rmdir(self.path)
         }
 
-        /// Makes a pipe, and gives its path.
+        /// Creates a FIFO and returns its path.
         func pipe() throws -> String {
             try #require(mkfifo("\(self.path)/file", 0o600) == 0)
             return "\(self.path)/file"
@@ -35,7 +35,7 @@ struct NamedFileTests {
         }
     }
 
-    @Test("what can never be read to its end is told, and holds nobody up")
+    @Test("unreadable files fail without blocking")
     func endless() throws {
         let folder = try Folder()
         #expect(self.failure(folder.path) == .directory)
@@ -47,7 +47,7 @@ struct NamedFileTests {
         #expect(self.failure("/dev/zero", isRegular: true) == .noOrdinaryFile)
     }
 
-    @Test("of what is too long there is more than was asked for, and not much more")
+    @Test("an oversized file is read only slightly past the limit")
     func long() throws {
         let zeros = try NamedFile(path: "/dev/zero", sizeMax: 100)
         #expect((101...65_636).contains(zeros.bytes.count))

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Base
 
-@Suite("Text of others in a line") struct PlainTextTests {
+@Suite("Sanitizing untrusted text") struct PlainTextTests {
     @Test(arguments: [
         ("web", "web"), ("", ""), ("Zürich 東京 👩‍💻", "Zürich 東京 👩‍💻"), (#"C:\new"#, #"C:\new"#),
         ("a\nb\r\nc\td", #"a\nb\r\nc\td"#), ("\u{1B}[2J\u{7F}\u{0}", #"\u{1b}[2J\u{7f}\u{0}"#),

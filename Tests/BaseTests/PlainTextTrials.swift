@@ -3,7 +3,7 @@ import Testing
 
 @testable import Base
 
-@Suite("Text of others at random") struct PlainTextTrials {
+@Suite("Sanitizing random text") struct PlainTextTrials {
     private static let pieces = [
         "a", " ", "\n", "\r", "\t", "\u{1B}[2J", "\u{9B}", "\\", "é", "👩‍💻", "\u{202E}", "\u{2028}", "\u{200D}",
         "\u{301}", "\0", "\u{FFFD}",

@@ -1,7 +1,7 @@
 import Base
 import Testing
 
-/// Addresses have one text each, and an order.
+/// Canonical form and ordering of addresses.
 @Suite struct ScopedAddressTests {
     @Test(arguments: [
         ("10.0.0.7", "10.0.0.7"), ("::1", "::1"), ("FD00:0:0::07", "fd00::7"), ("fe80::7%eth0", "fe80::7%eth0"),

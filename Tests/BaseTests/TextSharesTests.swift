@@ -3,7 +3,7 @@ import Testing
 
 @testable import Base
 
-@Suite("The room of a line") struct TextSharesTests {
+@Suite("Truncation budget") struct TextSharesTests {
     @Test(arguments: [
         ([3, 4, 5], 12, Int.max), ([3, 4, 5], 11, 4), ([1, 100, 1], 12, 10), ([100, 50, 3], 63, 30), ([], 0, Int.max),
         ([5, 5], 0, 0), ([5, 5], -7, 0),

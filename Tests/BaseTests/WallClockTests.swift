@@ -3,7 +3,7 @@ import Glibc
 import Testing
 
 @Suite struct WallClockTests {
-    /// What the C library makes of a second; its "C" locale has the names that HTTP wants.
+    /// Formats a time with libc, whose "C" locale has the names that HTTP requires.
     private func formatted(_ second: time_t, _ format: String) -> String {
         var second = second
         var parts = tm()
@@ -20,7 +20,7 @@ import Testing
             let milliseconds = clock.update()
             let after = time(nil)
             #expect((0...999).contains(milliseconds))
-            // The second may change while the test looks.
+            // The second may change during the test.
             let dates = (before...after).map { self.formatted($0, "%a, %d %b %Y %H:%M:%S GMT") }
             let times = (before...after).map { self.formatted($0, "%Y-%m-%dT%H:%M:%S") }
             #expect(dates.firstIndex(of: clock.httpDate) == times.firstIndex(of: clock.timestamp))

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Cryptography
 
-/// Answers that the standards print, or that another library gives.
+/// Test vectors from the standards or from another library.
 @Suite struct KnownAnswerTests {
     @Test func hashes_are_those_of_the_standards() {
         // FIPS 180-4, "abc".
@@ -15,7 +15,7 @@ import Testing
     @Test func a_code_is_that_of_RFC_4231() {
         let codes = HMACSHA256(key: SymmetricKey(data: Array("Jefe".utf8)))
         let expected = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843"
-        // Twice: the second code begins where the first began.
+        // Run twice to check that the keyed state is reusable.
         for _ in 0..<2 { #expect(hex(codes.code(of: Array("what do ya want for nothing?".utf8))) == expected) }
     }
 

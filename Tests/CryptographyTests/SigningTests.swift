@@ -56,7 +56,7 @@ import Testing
 
 @Suite struct EphemeralSealTests {
     @Test func a_public_key_is_that_of_another_library() throws {
-        // What openssl makes of the same private key.
+        // OpenSSL's result for the same private key.
         let secret = "77076d0a7318a57d3c16c17251b26645df4c2f92ebc0992ac177fba51db92c2a"
         let offer = try #require(EphemeralSeal.Offer(secret: bytes(secret)))
         #expect(hex(offer.publicKey) == "f8a9535a2d2ff605e8e144d54f4ef5c62313a2055dbb21fddd3fd9c299eb015d")
@@ -76,7 +76,7 @@ import Testing
             #expect(offer.open(changed) == nil, "byte \(index)")
         }
         #expect(offer.open(Array(sealed.prefix(20))) == nil)
-        // A key that makes the secret known to everybody.
+        // An all-zero public key would give a predictable shared secret.
         #expect(EphemeralSeal.seal(plain, for: [UInt8](repeating: 0, count: 32), secret: Array(3...34)) == nil)
         #expect(EphemeralSeal.seal(plain, for: [1, 2], secret: Array(3...34)) == nil)
     }
@@ -92,7 +92,7 @@ private func bytes(_ text: String) -> [UInt8] {
 }
 
 extension [UInt8] {
-    /// Whether the bytes of another array follow one another somewhere in this one.
+    /// Whether another array occurs as a contiguous subsequence.
     fileprivate func containsSequence(_ other: [UInt8]) -> Bool {
         indices.contains { self[$0...].starts(with: other) }
     }

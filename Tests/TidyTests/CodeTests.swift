@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("What code may say")
+@Suite("Code rules")
 struct CodeTests {
     private let tree = SourceTree.repository
 

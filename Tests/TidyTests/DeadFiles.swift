@@ -1,15 +1,15 @@
-/// Finds files that no other file makes use of.
+/// Finds files that no other file uses.
 enum DeadFiles {
-    /// What a file declares for others, as far as keywords and braces tell.
+    /// The declarations that a file exposes, found by scanning keywords and braces.
     struct Declarations: Equatable {
-        /// Names of what stands at the file's top, and of the members of its extensions.
+        /// The names of top-level declarations and extension members.
         var names: Set<String> = []
         /// Whether the file can be in use without being named: an entry point, a conformance, an initializer or an
         /// operator of an extension.
         var worksUnnamed = false
     }
 
-    /// Those of the files none of whose names any other of them says.
+    /// The files whose declared names appear in no other file.
     static func unused(in files: [SourceTree.File]) -> [SourceTree.File] {
         let tokens = files.map { Token.tokens(of: $0.swift.code) }
         var sayers: [String: Int] = [:]
@@ -18,7 +18,7 @@ enum DeadFiles {
         }
         return files.indices.filter { index in
             let found = declarations(in: tokens[index])
-            // A name always stands in the file that declares it.
+            // The declaring file accounts for one occurrence.
             return !found.worksUnnamed && !found.names.contains { sayers[$0, default: 0] > 1 }
         }.map { files[$0] }
     }
@@ -59,7 +59,7 @@ enum DeadFiles {
         "struct", "class", "enum", "actor", "protocol", "typealias", "func", "var", "let", "case",
     ]
 
-    /// Whether a `:` stands between an extension's name and its brace, other than in a `where` clause.
+    /// Whether an extension declares a conformance: a `:` before its brace and outside a `where` clause.
     private static func conforms(_ tokens: ArraySlice<Token>) -> Bool {
         tokens.prefix { $0.text != "{" && $0.text != "where" }.contains { $0.text == ":" }
     }

@@ -8,9 +8,9 @@ import Testing
     func importsAreDeclared() throws {
         let manifest = try #require(tree.all.first { $0.path == "Package.swift" })
         var declared: [String: Set<String>] = [:]
-        // A list of products stands in one line, such as `let logging = products(["Logging"], of: "swift-log")`.
+        // Each product list is on one line, such as `let logging = products(["Logging"], of: "swift-log")`.
         let lists = manifest.text.split(separator: "\n").filter { $0.hasPrefix("let ") && $0.contains("= products(") }
-        // Each target begins with its name; what is quoted up to the next one are its dependencies and paths.
+        // A target's first quoted string is its name; the rest are its dependencies and paths.
         for target in manifest.text.split(separator: "arget(").dropFirst() {
             let (texts, words) = (Self.quoted(in: target), target.split { !$0.isLetter })
             let products = lists.filter { words.contains($0.split(separator: " ")[1]) }.flatMap(Self.quoted)
@@ -30,12 +30,12 @@ import Testing
             .filter { !$0.offset.isMultiple(of: 2) }.map { String($0.element) }
     }
 
-    /// What comes with the compiler and the system, and needs no entry in the manifest.
+    /// Toolchain and system modules, which need no manifest entry.
     private static let system: Set<String> = [
         "Swift", "Synchronization", "_StringProcessing", "FoundationEssentials", "Glibc", "Musl", "Dispatch",
     ]
 
-    @Test("pure modules import neither the system nor anything that reads or writes")
+    @Test("pure modules import no system or I/O modules")
     func pureModulesStayPure() {
         let others = Set(tree.sources.map(\.target)).subtracting(PureModules.foundations)
         let wrong = tree.sources.filter { PureModules.names.contains($0.target) }.flatMap { file in
@@ -49,7 +49,7 @@ import Testing
         #expect(missing == [], "there are no such modules")
     }
 
-    @Test("a C library that can be replaced is imported in one folder", arguments: ["CYAML", "CAres"])
+    @Test("a replaceable C library is imported in only one directory", arguments: ["CYAML", "CAres"])
     func adaptersAreOneFolder(library: String) {
         let files = tree.sources.filter { Imports.modules(of: $0.swift).contains { $0.name == library } }
         let folders = Set(files.map { $0.path.split(separator: "/").dropLast().joined(separator: "/") })
@@ -71,7 +71,6 @@ enum PureModules {
 
 /// The import declarations of a file.
 enum Imports {
-    /// One import.
     struct Module: Equatable {
         /// The module, without a submodule or a symbol.
         var name: String

@@ -26,7 +26,7 @@ enum FunctionScanner {
     }
 
     private static let starters: Set<String> = ["func", "init", "deinit", "subscript", "var"]
-    /// Words that show that the declaration before had no body.
+    /// Keywords that show that the previous declaration had no body.
     private static let enders: Set<String> = [
         "func", "init", "deinit", "subscript", "var", "let", "struct", "class", "enum", "actor", "protocol",
         "extension", "case", "typealias", "associatedtype", "import", "return", "if", "for", "while", "switch", "guard",

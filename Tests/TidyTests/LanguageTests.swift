@@ -63,7 +63,7 @@ enum Vocabulary {
         Synonym(phrase: "worker node", word: "node"),
         Synonym(phrase: "cluster peer", word: "member"),
         Synonym(phrase: "peer node", word: "member"),
-        Synonym(phrase: "blacklist", word: "eject"),
+        Synonym(phrase: "blacklist", word: "blocklist"),
         Synonym(phrase: "whitelist", word: "allow"),
     ]
 }

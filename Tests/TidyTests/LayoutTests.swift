@@ -46,14 +46,14 @@ struct LayoutTests {
         #expect(dead.map(\.path) == [])
     }
 
-    @Test("every source file is of use to another one")
+    @Test("every source file is used by another")
     func noFileIsUnused() {
         // A file with top-level code is an entry point.
         let candidates = tree.sources.filter { $0.name != "main.swift" }
         #expect(DeadFiles.unused(in: candidates).map(\.path) == [])
     }
 
-    @Test("a search for a type finds one: no two files declare the same name at their top")
+    @Test("top-level type names are unique")
     func typesHaveNamesOfTheirOwn() {
         var files: [String: [String]] = [:]
         for file in tree.sources {

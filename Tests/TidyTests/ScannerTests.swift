@@ -87,7 +87,7 @@ struct ScannerTests {
         #expect(FunctionScanner.functions(in: text) == [FoundFunction(name: "long", line: 1, length: 70)])
     }
 
-    @Test("what a file offers is its top level and the members of its extensions")
+    @Test("a file exposes its top-level declarations and extension members")
     func declarations() {
         let text = SwiftText(
             """
@@ -104,7 +104,7 @@ struct ScannerTests {
     }
 
     @Test(
-        "entry points, conformances, initializers and operators work unnamed",
+        "entry points, conformances, initializers and operators count as used",
         arguments: [
             "@main struct A {}", "extension A: B {}", "extension A { init(b: Int) {} }",
             "extension A { static func == (a: A, b: A) -> Bool { true } }", "func + (a: A, b: A) -> A { a }",
@@ -130,19 +130,19 @@ struct ScannerTests {
     }
 
     @Test(
-        "force is seen in all its forms",
+        "all forms of force unwrapping are detected",
         arguments: ["a!", "f()!", "x[0]!.y", "try! f()", "a as! B", "var a: Int!", "a?!", "g<A>!"]
     )
     func force(line: String) {
         #expect(CodeRules.forces(line))
     }
 
-    @Test("negation and inequality are no force", arguments: ["!a", "a != b", "f(!a)", "a!=b", "[!x]", "if !y {"])
+    @Test("negation and inequality are not force unwrapping", arguments: ["!a", "a != b", "f(!a)", "a!=b", "[!x]", "if !y {"])
     func noForce(line: String) {
         #expect(!CodeRules.forces(line))
     }
 
-    @Test("random functions count unless they say using")
+    @Test("random calls are flagged unless they pass a generator")
     func randomness() {
         #expect(CodeRules.drawsUnseeded("let a = Int.random(in: 0..<3)"))
         #expect(CodeRules.drawsUnseeded("a.shuffle()"))
@@ -158,7 +158,7 @@ struct ScannerTests {
         #expect(Words.containsPhrase("real server", in: line))
     }
 
-    @Test("parts of other words are no phrase", arguments: ["unreal server", "real serverless", "server real", "real"])
+    @Test("phrases do not match inside other words", arguments: ["unreal server", "real serverless", "server real", "real"])
     func noPhrases(line: String) {
         #expect(!Words.containsPhrase("real server", in: line))
     }

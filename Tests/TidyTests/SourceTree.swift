@@ -4,11 +4,10 @@ import FoundationEssentials
 struct SourceTree: Sendable {
     /// One text file.
     struct File: Sendable {
-        /// Path from the repository's top, such as `Sources/Proxy/Router.swift`.
+        /// The path from the repository root, such as `Sources/Proxy/Router.swift`.
         let path: String
-        /// The whole text.
         let text: String
-        /// The text taken apart as Swift; without lines for other files.
+        /// The scanned Swift source; empty for other files.
         let swift: SwiftText
 
         /// The module or test target: the second component of the path.
@@ -23,13 +22,13 @@ struct SourceTree: Sendable {
     let tests: [File]
     /// Every text file that the repository holds, Swift files included.
     let all: [File]
-    /// Names at the repository's top.
+    /// The entries of the repository root.
     let topLevel: [String]
 
     /// The repository that these tests were compiled from.
     static let repository = SourceTree(root: root)
 
-    /// Names that version control leaves out.
+    /// Names that Git ignores.
     private static let ignored: Set<String> = ["Package.resolved", "__pycache__"]
 
     private init(root: String) {
@@ -49,7 +48,7 @@ struct SourceTree: Sendable {
         tests = all.filter { $0.path.hasPrefix("Tests/") && $0.path.hasSuffix(".swift") }
     }
 
-    /// The repository's top: three components above this file, symbolic links resolved.
+    /// The repository root: three components above this file, with symlinks resolved.
     private static var root: String {
         var url = URL(filePath: #filePath).resolvingSymlinksInPath()
         for _ in 0..<3 { url.deleteLastPathComponent() }

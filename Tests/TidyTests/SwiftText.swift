@@ -1,4 +1,4 @@
-/// A Swift file's text taken apart: lines as written, and lines of code alone.
+/// A Swift file's lines, both as written and with comments and literals blanked.
 struct SwiftText: Sendable {
     /// Lines as written.
     let lines: [String]

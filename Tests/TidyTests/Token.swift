@@ -1,11 +1,10 @@
-/// A word or a single sign of Swift code.
+/// A word or punctuation character in Swift code.
 struct Token {
-    /// The word, or the sign.
     var text: String
     /// Line, from 1.
     var line: Int
 
-    /// Words and single signs of scrubbed lines; a word may hold `_` and `` ` ``.
+    /// Tokenizes scrubbed lines; a word may contain `_` and `` ` ``.
     static func tokens(of lines: [String]) -> [Token] {
         var tokens: [Token] = []
         for (index, line) in lines.enumerated() {

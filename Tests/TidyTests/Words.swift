@@ -1,8 +1,8 @@
 import Glibc
 
-/// Searches a line for words and phrases; the C library sorts out most of the many thousand lines.
+/// Searches lines for words and phrases, using libc as a fast prefilter.
 enum Words {
-    /// Whether `needle` stands in `line` with no letter, digit or `_` before it, nor after it where it ends in one.
+    /// Whether `needle` occurs in `line` at word boundaries.
     static func contains(_ needle: String, in line: String) -> Bool {
         guard strstr(line, needle) != nil else { return false }
         let line = Array(line.utf8)
@@ -16,8 +16,8 @@ enum Words {
         }
     }
 
-    /// Whether the words stand in `line` one after another in any manner: `real server`, `real-server`, `realServer`,
-    /// `REAL_SERVER`, `RealServers`.
+    /// Whether a phrase occurs in any spelling: `real server`, `real-server`, `realServer`, `REAL_SERVER`,
+    /// `RealServers`.
     static func containsPhrase(_ phrase: String, in line: String) -> Bool {
         guard self.mayContain(phrase, in: line) else { return false }
         let words = phrase.split(separator: " ").map(String.init)
@@ -31,7 +31,7 @@ enum Words {
         }
     }
 
-    /// Whether a text has each of the words somewhere; the C library finds that out at once.
+    /// A fast check that each word of the phrase occurs somewhere in the text.
     static func mayContain(_ phrase: String, in text: String) -> Bool {
         let lowerCase = text.lowercased()
         return phrase.lowercased().split(separator: " ").allSatisfy { strstr(lowerCase, String($0)) != nil }

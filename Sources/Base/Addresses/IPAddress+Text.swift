@@ -1,8 +1,8 @@
-/// Addresses in text: four decimal octets, or IPv6 by RFC 4291, section 2.2; written by RFC 5952.
+/// Parsing (dotted IPv4, or IPv6 per RFC 4291 section 2.2) and formatting (RFC 5952).
 extension IPAddress {
-    /// The address that a text spells, without brackets, port and zone; nil when it spells none.
+    /// Parses an address without brackets, port or zone.
     ///
-    /// Octets have no needless zeros, which some readers take for octal numbers.
+    /// Leading zeros in octets are rejected, since some parsers read them as octal.
     package init?(text: UnsafeRawBufferPointer) {
         guard (2...45).contains(text.count) else { return nil }
         if let v4 = Self.v4(text[...]) {
@@ -19,15 +19,15 @@ extension IPAddress {
         self = address
     }
 
-    /// The address as fields and logs have it; IPv6 in its shortest form, without brackets.
+    /// The form used in headers and logs; IPv6 is compressed and has no brackets.
     package var text: String { self.isIPv4 ? Self.dotted(self.v4) : Self.compressed(self.groups) }
 
-    /// The address with all its groups, an IPv4 one in its mapped form: for peers that know the long form only.
+    /// The address in IPv6 notation, with IPv4 in its mapped form.
     package var mappedText: String { self.isIPv4 ? "::ffff:\(self.text)" : self.text }
 
     // MARK: Writing
 
-    /// Four octets, at most 15 characters: no memory is allocated for them.
+    /// Formats an IPv4 address; at most 15 characters, so the string does not allocate.
     private static func dotted(_ v4: UInt32) -> String {
         String(unsafeUninitializedCapacity: 15) { text in
             var count = 0
@@ -93,7 +93,7 @@ extension IPAddress {
         let colon = UInt8(ascii: ":")
         var groups = SIMD8<UInt16>(repeating: 0)
         var count = 0
-        // How many groups stand before `::`.
+        // The number of groups before `::`.
         var gap: Int?
         var offset = 0
         if text.starts(with: [colon, colon]) { (gap, offset) = (0, 2) }

@@ -1,6 +1,6 @@
-/// An IP address as files and name servers have it: with its notation, and with the interface of a link-local one.
+/// An IP address that keeps its family and link-local zone.
 ///
-/// `::ffff:10.0.0.7` and `10.0.0.7` are two of them, though one host.
+/// `::ffff:10.0.0.7` and `10.0.0.7` are distinct values.
 package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
     package let address: IPAddress
     /// Whether it is written as an IPv6 address.
@@ -14,7 +14,7 @@ package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
         self.zone = zone
     }
 
-    /// The address of 4 or 16 bytes in network order; nil for another number of them.
+    /// Creates an address from 4 or 16 bytes in network order; nil for any other length.
     package init?(bytes: [UInt8]) {
         guard let address = bytes.withUnsafeBytes({ IPAddress(bytes: $0) }) else { return nil }
         self.init(address, isIPv6: bytes.count == 16)
@@ -59,7 +59,7 @@ package struct ScopedAddress: Hashable, Sendable, CustomStringConvertible {
     /// 4 or 16 bytes in network order.
     package var bytes: [UInt8] { self.address.bytes(mapped: self.isIPv6) }
 
-    /// The one text that all ways to write the address have in common.
+    /// The canonical text form.
     package var text: String {
         let text = self.isIPv6 ? self.address.mappedText : self.address.text
         return self.zone.isEmpty ? text : "\(text)%\(self.zone)"

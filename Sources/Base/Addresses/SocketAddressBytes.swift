@@ -1,6 +1,6 @@
 package import Glibc
 
-/// The address of a socket as system calls take it.
+/// A `sockaddr_storage` and its length, for system calls.
 package struct SocketAddressBytes: Sendable, Equatable {
     private var storage = sockaddr_storage()
     private var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -17,7 +17,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
         }
     }
 
-    /// The address that a socket is bound to: `getsockname(2)`; nil for a descriptor that is no socket.
+    /// A socket's local address from `getsockname(2)`; nil if the descriptor is not a socket.
     package init?(boundTo descriptor: CInt) {
         var length = self.length
         let status = withUnsafeMutablePointer(to: &self.storage) { pointer in
@@ -84,7 +84,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
     package func connect(_ descriptor: CInt) -> CInt { self.use { Glibc.connect(descriptor, $0, $1) } }
 }
 
-/// Looks hosts up as the system does; blocks, so only for threads that may wait.
+/// Resolves host names with the blocking getaddrinfo(3).
 package enum HostLookup {
     /// Why a host has no address.
     package struct Failure: Error, Equatable {
@@ -93,9 +93,9 @@ package enum HostLookup {
         package init(text: String) { self.text = text }
     }
 
-    /// At least one address of a host, in the order in which to try them (RFC 6724).
+    /// Returns at least one address, in connection order (RFC 6724).
     ///
-    /// `host`: A name, or an address, with the interface of a link-local one. `kind`: What the sockets are for, such as `SOCK_DGRAM`.
+    /// `host` is a name or an address with an optional zone; `kind` is the socket type, such as `SOCK_DGRAM`.
     package static func addresses(
         of host: String,
         port: Int,

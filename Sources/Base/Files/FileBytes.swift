@@ -1,6 +1,6 @@
 import Glibc
 
-/// Writes whole files; all functions block.
+/// Blocking whole-file operations.
 package enum FileBytes {
     /// A system call that failed.
     package struct Failure: Error, Equatable {
@@ -11,13 +11,13 @@ package enum FileBytes {
         package var text: String { "\(self.call): \(String(cString: strerror(self.errno)))" }
     }
 
-    /// Replaces a file atomically: whoever reads it, even after a crash, finds either the old bytes or the new.
+    /// Replaces a file atomically: readers see either the old or the new contents, even after a crash.
     ///
     /// - Parameters:
-    ///   - path: The file's path; a temporary file of this name with `.new` is made beside it.
-    ///   - bytes: What it is to hold.
-    ///   - isPrivate: Whether nobody but the process's user may read it.
-    /// - Throws: Why that did not work; then the old file is as it was.
+    ///   - path: The file's path; the temporary file has the suffix `.new`.
+    ///   - bytes: The new contents.
+    ///   - isPrivate: Whether only the process's user may read the file.
+    /// - Throws: The failed system call; the old file is then unchanged.
     package static func replace(_ path: String, with bytes: [UInt8], isPrivate: Bool = false) throws(Failure) {
         let draft = path + ".new"
         // A temporary file that was left behind may be readable by others.
@@ -55,7 +55,7 @@ package enum FileBytes {
         guard link(draft, path) == 0 || errno == EEXIST else { throw Failure(call: "link", errno: errno) }
     }
 
-    /// The names of the entries of a folder; none if it cannot be read.
+    /// The names of a directory's entries; empty if it cannot be read.
     package static func names(in folder: String) -> [String] {
         guard let directory = opendir(folder) else { return [] }
         defer { closedir(directory) }
@@ -85,7 +85,7 @@ package enum FileBytes {
         }
     }
 
-    /// Syncs a file's folder, so that renaming the file survives a crash.
+    /// Syncs a file's directory, so that a rename survives a crash.
     private static func syncFolder(of path: String) {
         let folder = path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "."
         let descriptor = open(folder.isEmpty ? "/" : folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

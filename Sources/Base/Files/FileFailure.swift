@@ -5,7 +5,7 @@ package enum FileFailure: Error, Equatable, Sendable {
     /// A system call failed with this `errno`.
     case system(CInt)
     case directory
-    /// It is a pipe, a device or a socket, although an ordinary file is required.
+    /// The path is a pipe, device or socket, but a regular file is required.
     case noOrdinaryFile
     /// It is a pipe that no process writes to.
     case silentPipe
@@ -19,7 +19,7 @@ package enum FileFailure: Error, Equatable, Sendable {
         case .system(ENXIO): "it is a socket"
         case .system(let code): String(cString: strerror(code))
         case .directory: "it is a directory"
-        case .noOrdinaryFile: "it is no ordinary file"
+        case .noOrdinaryFile: "it is not a regular file"
         case .silentPipe: "it is a pipe, and nobody writes to it"
         }
     }

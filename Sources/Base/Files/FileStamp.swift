@@ -1,16 +1,15 @@
 package import Glibc
 
-/// The state of a file, by which a change is noticed without reading it.
+/// File metadata for detecting changes without reading the file.
 package struct FileStamp: Equatable, Sendable {
     private let device: dev_t
     private let inode: ino_t
     private let size: off_t
-    /// Seconds and nanoseconds since 1970: when the content was written, and when anything about the file changed.
+    /// The seconds and nanoseconds of mtime and ctime.
     private let times: [Int]
-    /// Whether users that are neither the owner nor of its group may read it.
     package let isReadableByAll: Bool
 
-    /// The file at a path, links followed; nil when there is none.
+    /// Reads the metadata at a path, following symlinks; nil if the file does not exist.
     package init?(path: String) {
         var status = stat()
         guard stat(path, &status) == 0 else { return nil }

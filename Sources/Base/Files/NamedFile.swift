@@ -1,10 +1,10 @@
 package import Glibc
 
-/// Reads a whole file that a configuration or a command names.
+/// The contents of a file named in the configuration or on the command line.
 ///
-/// Reading always ends in limited time, also for a pipe without a writer, an endless device or a directory.
+/// Reading always terminates, even for a pipe without a writer, an endless device or a directory.
 package struct NamedFile: Sendable {
-    /// Its bytes; if it is too long, at least one more than the limit.
+    /// The contents; an oversized file is truncated but still exceeds the limit.
     package let bytes: [UInt8]
     package let status: stat
 
@@ -13,13 +13,13 @@ package struct NamedFile: Sendable {
     /// Milliseconds that a writer may leave an open pipe without data: it may ask for a password first.
     private static let silencePatience: CInt = 60_000
 
-    /// Reads a file; blocks.
+    /// Reads a file, blocking.
     ///
     /// - Parameters:
     ///   - path: The file's path.
-    ///   - sizeMax: The most bytes that it may have.
-    ///   - isRegular: Whether it must be an ordinary file, which can be read again.
-    ///   - writerPatience: Milliseconds to wait for a process that opens a pipe for writing.
+    ///   - maxSize: The size limit in bytes.
+    ///   - isRegular: Whether to require a regular file, which can be read again.
+    ///   - writerTimeout: Milliseconds to wait for a process to open a pipe for writing.
     /// - Throws: ``FileFailure``.
     package init(
         path: String,
@@ -44,7 +44,7 @@ package struct NamedFile: Sendable {
         )
     }
 
-    /// Reads all bytes; `writerPatience`: Set for a pipe only.
+    /// Reads to EOF; `writerTimeout` is set only for pipes.
     private static func read(
         _ descriptor: CInt,
         sizeMax: Int,
@@ -52,7 +52,7 @@ package struct NamedFile: Sendable {
     ) throws(FileFailure) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
-        // Set while the end of a pipe may mean that no process has opened it for writing yet.
+        // Set while EOF may mean that no writer has opened the pipe yet.
         var missingWriter = writerPatience
         while bytes.count <= sizeMax {
             let count = Glibc.read(descriptor, &chunk, chunk.count)
@@ -74,7 +74,7 @@ package struct NamedFile: Sendable {
         return bytes
     }
 
-    /// Waits until there is data or the end; false when neither came in time.
+    /// Waits for data or EOF; returns false on timeout.
     private static func wait(for descriptor: CInt, milliseconds: CInt) -> Bool {
         var wanted = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&wanted, 1, milliseconds) != 0

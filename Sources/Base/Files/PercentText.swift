@@ -1,4 +1,4 @@
-/// Percent-encoding for names in a text whose fields are separated by spaces.
+/// Percent-encoding for names in space-separated records.
 package enum PercentText {
     private static let digits = Array("0123456789ABCDEF".utf8)
 
@@ -16,7 +16,7 @@ package enum PercentText {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Encodes all but letters, digits and `-._~`, as a part of a URL needs it (RFC 3986 section 2.3).
+    /// Encodes a URL component, keeping only unreserved characters (RFC 3986 section 2.3).
     package static func escaped(_ bytes: some Sequence<UInt8>) -> String {
         var text: [UInt8] = []
         for byte in bytes {
@@ -29,7 +29,7 @@ package enum PercentText {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Reads a name; nil when it is not one that ``encode(_:)`` wrote.
+    /// Decodes the output of ``encode(_:)``; nil for invalid input.
     package static func decode(_ text: String) -> String? {
         if text == "%" { return "" }
         var bytes: [UInt8] = []

@@ -1,10 +1,10 @@
 import Glibc
 
-/// A directory that only this user can look into, and that is removed with this value.
+/// A temporary directory that only this user can access, removed on deinit.
 package struct PrivateDirectory: ~Copyable {
     package let path: String
 
-    /// Makes it; nil with `errno` set when that fails.
+    /// Creates the directory; nil with `errno` set on failure.
     package init?() {
         let base = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         // A Unix socket's path has at most 107 bytes, and the name in the directory needs some.

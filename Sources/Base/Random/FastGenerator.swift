@@ -4,7 +4,7 @@
 package struct FastGenerator: RandomNumberGenerator, Sendable {
     var state: (UInt64, UInt64, UInt64, UInt64)
 
-    /// A generator whose sequence `seed` decides.
+    /// Creates a deterministic generator.
     package init(seed: UInt64) {
         // SplitMix64 spreads the seed over the state, as the authors recommend. Its outputs for four different states are four
         // different words, so they are never all zero.
@@ -28,9 +28,9 @@ package struct FastGenerator: RandomNumberGenerator, Sendable {
         return result
     }
 
-    /// A whole number from 0 up to `bound`, which is at least 1, by Lemire's multiplication.
+    /// A random integer in `0..<bound`, by Lemire's method; `bound` must be positive.
     ///
-    /// The bias is below `bound` / 2^64, which no balancing decision can show.
+    /// The bias is below `bound` / 2^64, which is negligible for load balancing.
     package mutating func below(_ bound: Int) -> Int {
         let bits: UInt64 = self.next()
         return Int(truncatingIfNeeded: bits.multipliedFullWidth(by: UInt64(bound)).high)

@@ -1,6 +1,6 @@
-/// Hashes that every node computes alike, whatever its version.
+/// Hash functions that are stable across nodes and versions.
 package enum Mixing {
-    /// SplitMix64's finalizer: spreads any 64 bits over 64 well-mixed ones, one to one; neighbours give unrelated results.
+    /// The SplitMix64 finalizer: a bijection that maps similar inputs to unrelated outputs.
     package static func mix(_ value: UInt64) -> UInt64 {
         var mixed = value &+ 0x9E37_79B9_7F4A_7C15
         mixed = (mixed ^ mixed &>> 30) &* 0xBF58_476D_1CE4_E5B9

@@ -1,12 +1,9 @@
-/// A small source of random numbers that its seed decides: SplitMix64 (Steele, Lea and Flood, 2014).
+/// A small deterministic random number generator: SplitMix64 (Steele, Lea and Flood, 2014).
 ///
 /// Not for secrets.
 package struct SeededGenerator: RandomNumberGenerator, Sendable {
     private var state: UInt64
 
-    /// A generator whose sequence `seed` decides.
-    ///
-    /// - Parameter seed: Any value.
     package init(seed: UInt64) {
         state = Mixing.mix(seed)
     }
@@ -17,16 +14,13 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
         return Mixing.mix(state)
     }
 
-    /// A whole number from 0 up to `bound`.
-    ///
-    /// - Parameter bound: At least 1; anything less counts as 1.
-    /// - Returns: A number at least 0 and below `bound`.
+    /// A random integer in `0..<bound`; a bound below 1 counts as 1.
     package mutating func below(_ bound: Int) -> Int {
         let bits = next()
         return Int(truncatingIfNeeded: bits.multipliedFullWidth(by: UInt64(max(1, bound))).high)
     }
 
-    /// A number at least 0 and below 1.
+    /// A random number in `0..<1`.
     package mutating func fraction() -> Double {
         Double(next() &>> 11) * 0x1p-53
     }

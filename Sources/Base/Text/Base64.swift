@@ -1,7 +1,7 @@
-/// Base64 (RFC 4648), read strictly: equal bytes have one text only.
+/// Base64 (RFC 4648) with strict decoding, which accepts only the canonical encoding.
 package enum Base64 {
     package enum Form: Sendable {
-        /// With `+` and `/`, filled up with `=` to a multiple of four characters (section 4).
+        /// The standard alphabet, with `=` padding (section 4).
         case padded
         /// With `-` and `_` and without padding, for URLs, cookies and tokens (section 5).
         case url
@@ -33,12 +33,12 @@ package enum Base64 {
         String(decoding: self.encode(bytes, as: form), as: UTF8.self)
     }
 
-    /// The bytes of a text; nil for a character of another alphabet, wrong padding, or bits left over that are not zero.
+    /// Decodes strictly; nil for an invalid character, wrong padding or nonzero trailing bits.
     package static func decode(_ text: [UInt8], as form: Form = .padded) -> [UInt8]? {
         text.withUnsafeBytes { self.decode($0, as: form) }
     }
 
-    /// The same for a text in place.
+    /// Decodes from a raw buffer.
     package static func decode(_ text: UnsafeRawBufferPointer, as form: Form = .padded) -> [UInt8]? {
         guard form == .padded else { return self.decodeDigits(text, as: form) }
         guard text.count.isMultiple(of: 4) else { return nil }
@@ -46,7 +46,7 @@ package enum Base64 {
         return self.decodeDigits(UnsafeRawBufferPointer(rebasing: text.dropLast(padding)), as: form)
     }
 
-    /// The bytes of a text in either form, with or without its padding: as people copy keys.
+    /// Decodes either alphabet, with or without padding, for pasted keys.
     package static func decodeEither(_ text: [UInt8]) -> [UInt8]? {
         let digits = text.prefix { $0 != self.padding }.map { (digit: UInt8) -> UInt8 in
             switch digit {
@@ -74,7 +74,7 @@ package enum Base64 {
                 bits &= (1 << count) - 1
             }
         }
-        // A single digit behind the last whole byte stands for nothing.
+        // A single trailing digit cannot encode a byte.
         return bits == 0 && count < 6 ? bytes : nil
     }
 

@@ -1,9 +1,9 @@
-/// Makes text from other sources safe for a line that people read, in a log or on a terminal.
+/// Escapes untrusted text for logs and terminals.
 ///
-/// Names of members, header fields, files and error texts may contain any characters. Characters that would end the line, control
-/// a terminal or change the order of the displayed text are written as escapes: `\n`, `\u{1b}`, `\u{202e}`.
+/// Member names, headers, file names and errors may contain anything, so line breaks, terminal controls and
+/// bidirectional overrides become `\n`, `\u{1b}` or `\u{202e}`.
 package enum PlainText {
-    /// Stands at the end of a text that was shortened.
+    /// The suffix of truncated text.
     package static let mark = "…"
 
     /// Returns the text with all unsafe characters escaped.
@@ -15,7 +15,7 @@ package enum PlainText {
         return plain
     }
 
-    /// Returns the same in `bytesMax` bytes at most: a longer text ends with ``mark``, behind a whole character or escape.
+    /// Escapes text and truncates it to `maxBytes`, adding ``ellipsis`` after a whole character or escape.
     package static func of(_ text: String, bytesMax: Int) -> String {
         let whole = self.of(text)
         guard whole.utf8.count > bytesMax else { return whole }
@@ -32,7 +32,7 @@ package enum PlainText {
         return plain + self.mark
     }
 
-    /// Returns a text in `bytesMax` bytes at most: a longer one ends with ``mark``, behind a whole character.
+    /// Truncates text to `maxBytes`, adding ``ellipsis`` after a whole character.
     package static func shortened(_ text: String, to bytesMax: Int) -> String {
         guard text.utf8.count > bytesMax else { return text }
         let room = bytesMax - self.mark.utf8.count
@@ -52,7 +52,7 @@ package enum PlainText {
         }
     }
 
-    /// Whether a character neither ends a line nor controls a terminal, and leaves the order of the others.
+    /// Whether a character is not a line break, terminal control or bidirectional override.
     package static func isHarmless(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.properties.generalCategory {
         case .control, .lineSeparator, .paragraphSeparator: false

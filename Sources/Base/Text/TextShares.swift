@@ -1,8 +1,8 @@
-/// Divides the room of a line among its texts where they are too long for it.
+/// Divides a line's byte budget among strings that do not all fit.
 package enum TextShares {
-    /// The most bytes that a text may keep, so that all of them together fit into `room`.
+    /// The length to which strings must be truncated so that together they fit in `budget`.
     ///
-    /// Texts that are shorter stay whole, so only the longest ones are shortened.
+    /// Shorter strings stay whole.
     package static func most(for lengths: [Int], in room: Int) -> Int {
         var rest = max(0, room)
         for (index, length) in lengths.sorted().enumerated() {

@@ -8,9 +8,9 @@ package enum DetachedThread {
         init(_ perform: @escaping @Sendable () -> Void) { self.perform = perform }
     }
 
-    /// Does the work on a new thread, which receives no signals.
+    /// Runs a closure on a new thread with all signals blocked.
     ///
-    /// - Returns: 0, or the error of pthread_create(3); then the work is not done.
+    /// - Returns: 0, or the error from pthread_create(3), in which case the closure does not run.
     package static func start(_ perform: @escaping @Sendable () -> Void) -> CInt {
         var thread = pthread_t()
         let work = Unmanaged.passRetained(Work(perform))

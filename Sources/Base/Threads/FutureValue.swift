@@ -1,11 +1,11 @@
 import Synchronization
 
-/// A value that becomes known once, such as the address that a server is bound to, or the reason why it never will.
+/// A one-shot async result, such as a server's bound address or its bind error.
 package final class FutureValue<Value: Sendable>: Sendable {
     private typealias Continuation = CheckedContinuation<Value, any Error>
 
     private enum State {
-        /// These callers wait for it. Can transition to resolved.
+        /// Holds the waiting callers until the value is resolved.
         case pending([Continuation])
         case resolved(Result<Value, any Error>)
     }
@@ -28,7 +28,7 @@ package final class FutureValue<Value: Sendable>: Sendable {
         }
     }
 
-    /// Makes the outcome known; later calls change nothing.
+    /// Sets the result; later calls are ignored.
     package func resolve(_ result: Result<Value, any Error>) {
         let waiting = self.state.withLock { state -> [Continuation] in
             guard case .pending(let waiting) = state else { return [] }

@@ -1,25 +1,18 @@
-/// A bucket of tokens: bounds how often something happens, with bursts.
+/// A token bucket that limits the rate of events.
 package struct EventAllowance: Sendable {
     private let burst: Double
     private let perSecond: Double
     private var tokens: Double
     private var updated = Duration.zero
 
-    /// A full bucket.
-    ///
-    /// - Parameters:
-    ///   - burst: Tokens it holds.
-    ///   - perSecond: Tokens that come back each second.
+    /// Creates a full bucket of `burst` tokens that refills at `perSecond`.
     package init(burst: Double, perSecond: Double) {
         self.burst = burst
         self.perSecond = perSecond
         tokens = burst
     }
 
-    /// Takes a token when there is one.
-    ///
-    /// - Parameter now: The monotonic time.
-    /// - Returns: Whether there was one.
+    /// Takes a token and returns true if one is available; `now` is monotonic time.
     package mutating func allow(at now: Duration) -> Bool {
         if tokens < burst {
             tokens = min(burst, tokens + (now - updated).seconds * perSecond)

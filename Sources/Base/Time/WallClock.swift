@@ -3,33 +3,31 @@ import Glibc
 /// The time of day in the forms that messages and log lines need, formatted at most once a second.
 package struct WallClock {
     private var second: time_t = -1
-    /// As HTTP writes it: `Mon, 23 Nov 2026 06:00:00 GMT` (RFC 9110 section 5.6.7).
+    /// The HTTP date format: `Mon, 23 Nov 2026 06:00:00 GMT` (RFC 9110 section 5.6.7).
     package private(set) var httpDate = ""
-    /// As RFC 3339 writes it, up to the second: `2026-11-23T06:00:00`.
+    /// The RFC 3339 format, to the second: `2026-11-23T06:00:00`.
     package private(set) var timestamp = ""
-    /// As the Common Log Format has it: `23/Nov/2026:06:00:00 +0000`.
+    /// The Common Log Format: `23/Nov/2026:06:00:00 +0000`.
     package private(set) var commonTimestamp = ""
 
-    /// A clock without texts; ``update()`` sets them.
+    /// The strings are empty until ``update()`` is called.
     package init() {}
 
-    /// A clock with the texts of now.
+    /// A clock set to the current time.
     package static var now: Self {
         var clock = Self()
         _ = clock.update()
         return clock
     }
 
-    /// A time as HTTP writes it; `seconds`: Since 1970.
+    /// Formats Unix seconds as an HTTP date.
     package static func httpDate(_ seconds: Int) -> String {
         var clock = Self()
         clock.format(seconds)
         return clock.httpDate
     }
 
-    /// Updates the texts.
-    ///
-    /// - Returns: The milliseconds within the present second, 0 to 999.
+    /// Refreshes the strings and returns the milliseconds within the current second, 0 to 999.
     package mutating func update() -> Int {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)

@@ -1,6 +1,6 @@
-/// An extension of a certificate, a list or a list's entry (RFC 5280 sections 4.2, 5.2 and 5.3).
+/// An extension of a certificate, CRL or CRL entry (RFC 5280 sections 4.2, 5.2 and 5.3).
 struct CertificateExtension {
-    /// Extensions by the last number of their identifiers, which begin with 2.5.29.
+    /// Known extensions, by the last arc of their OID under 2.5.29.
     enum Kind: UInt8 {
         case issuerName = 18
         case listNumber = 20
@@ -18,7 +18,7 @@ struct CertificateExtension {
     let isCritical: Bool
     let value: ArraySlice<UInt8>
 
-    /// Moves over the next extension of a sequence; nil at its end, and for what is none.
+    /// Consumes the next extension of a sequence; nil at the end or for malformed input.
     init?(_ reader: inout DERReader) {
         guard var fields = reader.take(tag: 0x30).map({ DERReader($0) }), let identifier = fields.take(tag: 0x06)
         else { return nil }
@@ -28,9 +28,9 @@ struct CertificateExtension {
         self.value = value
     }
 
-    /// Nil for one that is not known here.
+    /// Nil for an unknown extension.
     var kind: Kind? { self.identifier.dropLast() == [0x55, 0x1D] ? self.identifier.last.flatMap(Kind.init) : nil }
 
-    /// Its identifier, as `2.999.1`.
+    /// The dotted OID, such as `2.999.1`.
     var name: String { DERReader.dotted(self.identifier) }
 }

@@ -1,10 +1,10 @@
 import CGnuTLS
 
-/// A certificate in the library's hands.
+/// An X.509 certificate parsed by GnuTLS.
 final class LibraryCertificate {
     let certificate: gnutls_x509_crt_t
     let der: [UInt8]
-    /// Its issuer's name in DER, and the number that it was given there.
+    /// The issuer's name in DER.
     let issuer: [UInt8]
     let serial: [UInt8]
     /// Its subject's name in DER.
@@ -37,29 +37,29 @@ final class LibraryCertificate {
         } ?? []
     }
 
-    /// What its authority calls the key of this certificate; nil where it has no name.
+    /// The subject key identifier, if present.
     var keyName: [UInt8]? {
         LibraryBytes.read { gnutls_x509_crt_get_subject_key_id(self.certificate, $0, $1, nil) }
     }
 
-    /// What the key that has signed it is called by its owner; nil where that is not told.
+    /// The authority key identifier, if present.
     var issuerKeyName: [UInt8]? {
         LibraryBytes.read { gnutls_x509_crt_get_authority_key_id(self.certificate, $0, $1, nil) }
     }
 
-    /// Whether it was issued by itself.
+    /// Whether the certificate is self-issued.
     var isRoot: Bool { self.subject == self.issuer }
 
     var isAuthority: Bool { gnutls_x509_crt_get_ca_status(self.certificate, nil) > 0 }
 
-    /// Whether its key may sign lists of revoked certificates.
+    /// Whether the key usage allows signing CRLs.
     var signsLists: Bool {
         var (usage, isCritical): (UInt32, UInt32) = (0, 0)
         let result = gnutls_x509_crt_get_key_usage(self.certificate, &usage, &isCritical)
         return result < 0 || usage & UInt32(GNUTLS_KEY_CRL_SIGN) != 0
     }
 
-    /// Distribution points whose lists tell of it, whatever it may be revoked for (RFC 5280 section 4.2.1.13): names in DER.
+    /// The DER names of the CRL distribution points that cover all revocation reasons (RFC 5280 section 4.2.1.13).
     var points: [[UInt8]] {
         var isCritical: UInt32 = 0
         let value = LibraryBytes.take {
@@ -82,11 +82,11 @@ final class LibraryCertificate {
     func isSigned(by authority: LibraryCertificate) -> Bool {
         let algorithm = gnutls_x509_crt_get_signature_algorithm(self.certificate)
         guard let signed = SignedContent(self.der[...]) else { return false }
-        // Which algorithms are good enough was the TLS library's to say.
+        // The TLS library has already enforced the algorithm policy.
         return authority.hasSigned(signed, by: algorithm, flags: GNUTLS_VERIFY_ALLOW_SIGN_WITH_SHA1.rawValue)
     }
 
-    /// Whether its key has made a signature.
+    /// Verifies a signature with this certificate's key.
     func hasSigned(_ signed: SignedContent, by algorithm: CInt, flags: UInt32 = 0) -> Bool {
         var made: gnutls_pubkey_t?
         guard algorithm > 0, gnutls_pubkey_init(&made) == GNUTLS_E_SUCCESS, let key = made else { return false }

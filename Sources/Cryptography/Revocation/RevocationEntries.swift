@@ -1,12 +1,12 @@
-/// The entries of a list, each of which names a certificate by its number (RFC 5280 section 5.3).
+/// The entries of a CRL, by serial number (RFC 5280 section 5.3).
 struct RevocationEntries {
-    /// The reason of an entry that takes back an earlier one.
+    /// The reason code that cancels an earlier entry.
     private static let removal: UInt8 = 8
 
     var revoked: Set<[UInt8]> = []
-    /// Those that were on hold and are good again.
+    /// Certificates released from hold.
     var released: Set<[UInt8]> = []
-    /// Certificates of other authorities, by their issuers' names in DER.
+    /// Revoked certificates of other CAs, keyed by issuer name in DER.
     var ofOthers: [[UInt8]: Set<[UInt8]>] = [:]
     /// The first critical extension that is not understood.
     var unknown: String?
@@ -24,7 +24,7 @@ struct RevocationEntries {
                 case .reason: isRemoval = one.value.last == Self.removal
                 case .hold, .invalidity: break
                 case .otherIssuer:
-                    // It holds for the entries behind it, too.
+                    // The certificate issuer also applies to the following entries.
                     let name = Self.name(in: one.value)
                     if name == nil { self.unknown = self.unknown ?? one.name }
                     other = name == issuer ? nil : name
@@ -42,7 +42,7 @@ struct RevocationEntries {
         guard reader.rest.isEmpty else { throw .noList }
     }
 
-    /// The name of an authority among names of several kinds.
+    /// The directoryName in a GeneralNames sequence.
     private static func name(in names: ArraySlice<UInt8>) -> [UInt8]? {
         var reader = DERReader(DERReader(names).next(tag: 0x30) ?? [])
         while let name = reader.takeAny() { if name.whole.first == 0xA4 { return Array(name.content) } }

@@ -1,21 +1,21 @@
-/// An authority, and what its lists say of the certificates that it has issued.
+/// A CA and the revocation state from its CRLs.
 struct RevocationIssuer: Sendable {
     /// Its subject, as `CN=Clients,O=Example`.
     let name: String
-    /// A certificate of it in DER.
+    /// One of the CA's certificates, in DER.
     private let certificate: [UInt8]
-    /// What its certificates call its key.
+    /// The subject key identifiers of the CA's certificates.
     private let keyNames: [[UInt8]]
     private var revoked: Set<[UInt8]> = []
-    /// Until when its lists are good, in seconds since 1970, by the part of its certificates that they tell of.
+    /// When the CRLs expire, in Unix seconds, for each partition that they cover.
     private var ends: [RevocationScope.Part: Int] = [:]
     private var hasPoints = false
-    /// Since when its newest list is good, in seconds since 1970.
+    /// The `thisUpdate` of the newest CRL, in Unix seconds.
     let begin: Int
     let hasLists: Bool
-    /// Why some of its lists do not tell all that it has revoked.
+    /// The reasons why some CRLs are incomplete.
     private(set) var limits: [RevocationLists.Limit] = []
-    /// Until when its own certificate is good by the lists of the authorities above it.
+    /// Until when the higher CAs' CRLs cover this CA's own certificate.
     var ownEnd = Int.min
 
     init(_ certificates: [LibraryCertificate], lists: [RevocationList]) {
@@ -24,7 +24,7 @@ struct RevocationIssuer: Sendable {
         self.keyNames = certificates.compactMap(\.keyName)
         self.hasLists = !lists.isEmpty
         self.begin = lists.map(\.begin).max() ?? 0
-        // Several lists of the same certificates all hold, but an entry may be taken back by a list of changes.
+        // CRLs with the same scope are combined, but a delta CRL can remove an entry.
         for lists in Dictionary(grouping: lists, by: \.scopeBytes).values {
             var revoked: Set<[UInt8]> = []
             for list in lists.sorted(by: { $0.isOlder(than: $1) }) {
@@ -49,11 +49,11 @@ struct RevocationIssuer: Sendable {
 
     func hasIssued(_ certificate: LibraryCertificate) -> Bool {
         if let name = certificate.issuerKeyName, !self.keyNames.isEmpty { return self.keyNames.contains(name) }
-        // Checking a signature takes longer than all else here.
+        // Verify the signature only as a last resort, since it is the slowest step.
         return LibraryCertificate(der: self.certificate).map { certificate.isSigned(by: $0) } ?? false
     }
 
-    /// Until when its lists let a certificate that it has issued pass; `.min` for one that is revoked, or that no list tells of.
+    /// Until when the CRLs accept a certificate from this CA; `.min` if it is revoked or no CRL covers it.
     func end(of certificate: LibraryCertificate) -> Int {
         guard !self.revoked.contains(certificate.serial) else { return .min }
         let isOfAuthorities = certificate.isAuthority
@@ -62,7 +62,7 @@ struct RevocationIssuer: Sendable {
             ?? .min
     }
 
-    /// Until when its lists are good for all such certificates; nil where there is none for them.
+    /// Until when all CA or all end-entity certificates are covered; nil if no CRL covers that kind.
     func end(ofAuthorities: Bool) -> Int? {
         let ends = self.ends.filter { $0.key.isOfAuthorities == ofAuthorities }
         let all = ends[.init(isOfAuthorities: ofAuthorities)]

@@ -1,11 +1,11 @@
 import CGnuTLS
 
-/// A list of revoked certificates as its authority has signed it (RFC 5280 section 5.1).
+/// A certificate revocation list (RFC 5280 section 5.1).
 struct RevocationList {
-    /// Its issuer's name in DER, and as `CN=Clients,O=Example`.
+    /// The issuer's name in DER; `issuerName` has the form `CN=Clients,O=Example`.
     let issuer: [UInt8]
     let issuerName: String
-    /// When it was written and when the next one is due, in seconds since 1970.
+    /// This and `nextUpdate` are in Unix seconds.
     let begin: Int
     let end: Int
     let entries: RevocationEntries
@@ -14,12 +14,12 @@ struct RevocationList {
     private let signed: SignedContent
     private let algorithm: CInt
     private let number: Number?
-    /// The number of the list whose changes this one has, where it has only changes.
+    /// The base CRL's number if this is a delta CRL.
     private let base: Number?
     private let scope: RevocationScope
-    /// The scope in DER, by which lists are known to be of the same certificates.
+    /// The issuing distribution point in DER, which identifies CRLs with the same scope.
     let scopeBytes: ArraySlice<UInt8>
-    /// Why it does not tell all that its authority has revoked; nil where it does.
+    /// Why the CRL is incomplete; nil for a full CRL.
     let limit: RevocationLists.Limit?
 
     init(_ list: ArraySlice<UInt8>) throws(RevocationLists.Fault) {
@@ -39,7 +39,7 @@ struct RevocationList {
             }
             head += field.whole
         }
-        // The library needs a minute for 40,000 entries, so it gets the list without them.
+        // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
         guard fields.rest.isEmpty, let library = LibraryList(signed.replacing(content: head)) else { throw .noList }
         self.issuer = library.issuer
         self.issuerName = library.issuerName
@@ -71,7 +71,7 @@ struct RevocationList {
         self.limit = unknown.map { .unknown($0) } ?? (base == nil ? scope.limit : .changes)
     }
 
-    /// The parts of its authority's certificates of which it tells all that are revoked.
+    /// The partitions of the CA's certificates that this CRL covers completely.
     var parts: [RevocationScope.Part] {
         switch self.limit {
         case .unknown, .changes: []
@@ -79,12 +79,12 @@ struct RevocationList {
         }
     }
 
-    /// Whether an authority has signed it; its time is looked at when it is used.
+    /// Verifies the signature; the validity period is checked on use.
     func isSigned(by authority: LibraryCertificate) -> Bool {
         authority.signsLists && authority.hasSigned(self.signed, by: self.algorithm)
     }
 
-    /// Whether it has all changes since another list, so that both together are as good as a new one (section 5.2.4).
+    /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
     func updates(_ list: RevocationList) -> Bool {
         guard self.limit == .changes, self.scopeBytes == list.scopeBytes,
             let base = self.base, let number = self.number, let other = list.number
@@ -92,19 +92,19 @@ struct RevocationList {
         return base <= other && other <= number
     }
 
-    /// Whether its word is older than another list's; of two that are equally old, the one that has only changes goes first.
+    /// Orders by CRL number; for equal numbers, a delta CRL comes first.
     func isOlder(than list: RevocationList) -> Bool {
-        // Nothing is newer than a list without a number.
+        // A CRL without a number counts as the newest.
         guard let number = self.number else { return false }
         guard let other = list.number else { return true }
         return number < other || number == other && self.base != nil && list.base == nil
     }
 
-    /// The number that an authority gives a list, each time a larger one (section 5.2.3).
+    /// The CRL number, which increases with each CRL (section 5.2.3).
     private struct Number: Comparable {
         private let digits: ArraySlice<UInt8>
 
-        /// Reads an integer in DER; nil for what is none.
+        /// Parses a DER INTEGER.
         init?(_ value: ArraySlice<UInt8>) {
             guard let content = DERReader(value).next(tag: 0x02) else { return nil }
             self.digits = content.drop { $0 == 0 }

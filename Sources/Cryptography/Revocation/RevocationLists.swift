@@ -1,60 +1,60 @@
 import CGnuTLS
 
-/// Certificates that their authorities have revoked (RFC 5280 section 5), as the authorities' lists tell.
+/// Checks certificates against the CRLs of a set of CAs (RFC 5280 section 5).
 package struct RevocationLists: Sendable {
-    /// Why a file of lists cannot be used.
+    /// Why a CRL file cannot be used.
     package enum Fault: Error, Equatable {
-        /// It holds no list, or one that cannot be read.
+        /// The file has no CRL, or a malformed one.
         case noList
-        /// None of the authorities has signed the list that has this issuer.
+        /// None of the CAs signed the CRL with this issuer name.
         case stranger(String)
     }
 
-    /// Why a list does not tell all that its authority has revoked; what it names is revoked all the same.
+    /// Why a CRL is incomplete; the certificates that it lists still count as revoked.
     package enum Limit: Sendable, Hashable {
-        /// It has only what has changed since an earlier list: a delta.
+        /// A delta CRL.
         case changes
-        /// It tells of the certificates of other authorities only, of all others only, or of attribute certificates only.
+        /// The CRL covers only CA, only end-entity or only attribute certificates.
         case authorities, clients, attributes
-        /// It tells of those only that were revoked for certain reasons.
+        /// The CRL covers only some revocation reasons.
         case reasons
-        /// It tells of those only that name its distribution point.
+        /// The CRL covers only certificates that name its distribution point.
         case points
-        /// It has a critical extension that is not understood, such as `2.999.1`.
+        /// The CRL has an unknown critical extension, such as `2.999.1`.
         case unknown(String)
     }
 
-    /// An authority, as `CN=Clients,O=Example`.
+    /// The CRL status of one CA, whose name has the form `CN=Clients,O=Example`.
     package struct Authority: Sendable {
         package let name: String
-        /// Until when its lists are good, in seconds since 1970; nil where it has none that tells all.
+        /// When the CA's CRLs expire, in Unix seconds; nil if it has no complete CRL.
         package let end: Int?
-        /// Since when its newest list is good.
+        /// The issue time of the newest CRL.
         package let begin: Int
-        /// Why others of its lists do not tell all.
+        /// Why some of the CA's CRLs are incomplete.
         package let limits: [Limit]
-        /// Whether it has no list and has certified others here, whose clients get in all the same.
+        /// Whether this is a parent CA without a CRL, so that its intermediates' clients are still accepted.
         package let isUnasked: Bool
     }
 
-    /// In the order of their certificates.
+    /// In the order of the CA certificates.
     package private(set) var authorities: [Authority] = []
-    /// Changes with the entries of the lists.
+    /// A hash of all CRL entries.
     package let digest: [UInt8]
     private var issuers: [RevocationIssuer]
-    /// Places among the issuers, by the authority's name in DER: several may have one name.
+    /// Indices into `issuers` by DER name; several CAs may share a name.
     private var places: [[UInt8]: [Int]] = [:]
-    /// What authorities have revoked for others, by these others' names.
+    /// Serial numbers revoked by indirect CRLs, keyed by the certificate's issuer.
     private var revokedByOthers: [[UInt8]: Set<[UInt8]>] = [:]
 
-    /// Reads lists, one for each authority or several.
+    /// Loads one or more CRLs per CA.
     ///
     /// - Parameters:
-    ///   - file: Lists in PEM or in DER.
-    ///   - authorities: Their certificates in DER.
-    /// - Throws: ``Fault`` for a file that cannot be used.
+    ///   - file: CRLs in PEM or DER.
+    ///   - authorities: The CA certificates in DER.
+    /// - Throws: ``LoadError`` if the file cannot be used.
     package init(_ file: [UInt8], of authorities: [[UInt8]]) throws(Fault) {
-        // Certificates of one name and one key are the same authority's.
+        // Certificates with the same name and key belong to one CA.
         var owners: [(key: [UInt8], certificates: [LibraryCertificate])] = []
         for certificate in authorities.compactMap({ LibraryCertificate(der: $0) }) {
             let key = certificate.key
@@ -102,10 +102,10 @@ package struct RevocationLists: Sendable {
         return lists
     }
 
-    /// Finds out until when the authorities' own certificates are good, and what is to be told of their lists.
+    /// Computes until when each CA's own certificate is valid, and each CA's status.
     private mutating func judgeAuthorities(_ owners: [[LibraryCertificate]]) {
-        // What is above an authority that has issued itself, or above one whose issuer is not among them, is not asked. Nor is one
-        // without any list: whoever has those of clients alone wants these to count.
+        // Checking stops at a root, or at a CA whose issuer is unknown. A parent without a CRL is skipped too, so that
+        // a file with only the issuing CA's CRL works.
         let above = owners.map { certificates in
             certificates.contains(where: \.isRoot)
                 ? []
@@ -113,7 +113,7 @@ package struct RevocationLists: Sendable {
                     self.issuer(of: one).map { ($0, self.end(of: one, from: $0, isAsked: self.issuers[$0].hasLists)) }
                 }
         }
-        // Authorities may have issued one another's certificates.
+        // Iterate to a fixed point, since CAs may be cross-signed.
         var isSettled = false
         while !isSettled {
             isSettled = true
@@ -131,31 +131,31 @@ package struct RevocationLists: Sendable {
                 name: issuer.name,
                 end: issuer.end(ofAuthorities: isAbove),
                 begin: issuer.begin,
-                // A list of clients alone is all that others need.
+                // An end-entity-only CRL is sufficient unless the CA is a parent.
                 limits: issuer.limits.filter { $0 != .clients || isAbove },
                 isUnasked: isAbove && !issuer.hasLists
             )
         }
     }
 
-    /// The place of the authority that has issued a certificate.
+    /// The index of the CA that issued a certificate.
     private func issuer(of certificate: LibraryCertificate) -> Int? {
         self.places[certificate.issuer]?.first { self.issuers[$0].hasIssued(certificate) }
     }
 
-    /// Until when the lists of the authority at a place let a certificate pass, or those of others where it is not asked.
+    /// Until when the CA at an index accepts a certificate; without `checksCRLs`, only indirect CRLs apply.
     private func end(of certificate: LibraryCertificate, from place: Int, isAsked: Bool = true) -> Int {
         if self.revokedByOthers[certificate.issuer]?.contains(certificate.serial) == true { return .min }
         return isAsked ? self.issuers[place].end(of: certificate) : .max
     }
 
-    /// Tells whether a verified certificate is good by these lists.
+    /// Checks a verified certificate for revocation.
     ///
     /// - Parameters:
-    ///   - certificate: DER.
-    ///   - now: Seconds since 1970.
-    /// - Returns: True when its issuer has a list that tells of it, is not out of its time and does not name it; and so on for each
-    ///   authority above it that has lists.
+    ///   - certificate: The certificate in DER.
+    ///   - now: The time in Unix seconds.
+    /// - Returns: True if an unexpired CRL of its issuer covers it without listing it, and likewise for each higher CA
+    ///   that has CRLs.
     package func permit(_ certificate: [UInt8], now: Int) -> Bool {
         guard let certificate = LibraryCertificate(der: certificate), let place = self.issuer(of: certificate)
         else { return false }

@@ -1,10 +1,10 @@
-/// Of which certificates a list speaks (RFC 5280 section 5.2.5): of all that its authority has issued, unless it says otherwise.
+/// The certificates that a CRL covers (RFC 5280 section 5.2.5); by default, all that its CA issued.
 struct RevocationScope {
-    /// A part of an authority's certificates.
+    /// A subset of a CA's certificates.
     struct Part: Hashable {
-        /// Those of other authorities, or those of clients.
+        /// Whether it holds CA or end-entity certificates.
         let isOfAuthorities: Bool
-        /// Those that name this distribution point, in DER; empty for all.
+        /// The distribution point's name in DER; empty for all certificates.
         var point: [UInt8] = []
     }
 
@@ -13,10 +13,10 @@ struct RevocationScope {
     private var points: [[UInt8]] = []
     private(set) var limit: RevocationLists.Limit?
 
-    /// The scope of a list without the extension.
+    /// The scope of a CRL without an issuing distribution point.
     init() {}
 
-    /// Reads the extension's value; nil for what is none.
+    /// Parses the issuing distribution point extension; nil if it is malformed.
     init?(_ value: ArraySlice<UInt8>) {
         guard var reader = DERReader(value).next(tag: 0x30).map({ DERReader($0) }) else { return nil }
         while let field = reader.takeAny() {
@@ -40,7 +40,7 @@ struct RevocationScope {
         }
     }
 
-    /// The parts of which it tells all revoked certificates.
+    /// The partitions that the CRL covers completely.
     var parts: [Part] {
         if self.limit == .reasons || self.limit == .attributes { return [] }
         let kinds = (self.skipsClients ? [] : [false]) + (self.skipsAuthorities ? [] : [true])
@@ -51,7 +51,7 @@ struct RevocationScope {
 
     /// The names of a distribution point (section 4.2.1.13), each in DER.
     static func names(ofPoint name: ArraySlice<UInt8>) -> [[UInt8]] {
-        // One that is relative to the issuer's name is compared as a whole.
+        // A name relative to the issuer is compared as a whole.
         guard var reader = DERReader(name).next(tag: 0xA0).map({ DERReader($0) }) else {
             return name.isEmpty ? [] : [Array(name)]
         }

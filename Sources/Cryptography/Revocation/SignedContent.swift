@@ -1,9 +1,9 @@
-/// A certificate or a list of revoked ones, and the signature below it (RFC 5280 sections 4.1.1 and 5.1.1), in DER.
+/// The DER parts of a signed certificate or CRL (RFC 5280 sections 4.1.1 and 5.1.1).
 struct SignedContent {
     let content: ArraySlice<UInt8>
-    /// The name of the algorithm, as it stands between the two.
+    /// The signature's AlgorithmIdentifier.
     let algorithm: ArraySlice<UInt8>
-    /// The value that holds the signature.
+    /// The signature's BIT STRING.
     private let bits: ArraySlice<UInt8>
 
     init?(_ bytes: ArraySlice<UInt8>) {
@@ -15,10 +15,10 @@ struct SignedContent {
         self.bits = bits.whole
     }
 
-    /// The signature itself, behind the count of bits that its last byte does not use.
+    /// The signature without the leading unused-bits byte.
     var signature: ArraySlice<UInt8> { DERReader(self.bits).next(tag: 0x03)?.dropFirst() ?? [] }
 
-    /// The same signature below something else.
+    /// Encodes different content with the same signature.
     func replacing(content: [UInt8]) -> [UInt8] {
         Self.sequence(Self.sequence(content) + self.algorithm + self.bits)
     }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Cryptography
 
-/// Lists that do not tell all that their authority has revoked, and several lists of one authority.
+/// Incomplete CRLs, and several CRLs from one CA.
 @Suite struct RevocationKindTests {
     private typealias Authority = WrittenAuthority
 
@@ -11,7 +11,7 @@ import Testing
     private static let good: UInt8 = 7
     private static let bad: UInt8 = 9
 
-    /// Numbers of clients that get in, of those that are good and bad everywhere here.
+    /// Returns which of the serial numbers `good` and `bad` are accepted.
     private func admitted(_ authority: Authority, _ lists: [[UInt8]], _ extensions: [[UInt8]] = []) throws -> [UInt8] {
         let read = try RevocationLists(Array(lists.joined()), of: [try authority.certificate()])
         return try [Self.good, Self.bad].filter { serial in
@@ -24,7 +24,7 @@ import Testing
         return read.authorities.flatMap(\.limits)
     }
 
-    /// Extensions of lists that do not tell all, and what is to be told of them.
+    /// Extensions that make a CRL incomplete, with the expected limitation.
     private static let partial: [([UInt8], RevocationLists.Limit)] = [
         (Authority.changes(since: 1), .changes),
         (Authority.scope([0x82, 1, 0xFF]), .authorities),
@@ -32,7 +32,7 @@ import Testing
         (Authority.scope([0x83, 2, 6, 0x40]), .reasons),
         (Authority.scope(Authority.point("http://a.example/1.crl")), .points),
         (Authority.unknown(isCritical: true), .unknown("2.999.1")),
-        // What ought to be the number of a list, or a scope, and is none.
+        // A malformed base CRL number or scope.
         (Authority.named(27, [5, 0], isCritical: true), .unknown("2.5.29.27")),
         (Authority.named(28, [5, 0], isCritical: true), .unknown("2.5.29.28")),
     ]
@@ -84,11 +84,11 @@ import Testing
         #expect(try self.admitted(authority, [changes(release, 5), whole(6)]) == [Self.good])
         #expect(try self.admitted(authority, [changes(release, 5), whole(5)]) == [Self.good])
         #expect(try self.admitted(authority, [whole(3), changes(hold, 6), changes(release, 5)]) == [Self.good])
-        // Nobody knows how old these are.
+        // CRLs without a number cannot be ordered.
         #expect(try self.admitted(authority, [authority.list(hold), changes(release, 5)]) == [Self.good])
         let strange = try changes(release, 5, Authority.unknown(isCritical: true))
         #expect(try self.admitted(authority, [whole(3), strange]) == [Self.good])
-        // Only lists of changes take entries back.
+        // Only delta CRLs can remove entries.
         #expect(try self.admitted(authority, [authority.list(release, [Authority.number(3)])]) == [Self.good])
     }
 
@@ -101,7 +101,7 @@ import Testing
         }
         #expect(try admitted(whole: 5, since: 5) == [Self.good])
         #expect(try admitted(whole: 6, since: 5) == [Self.good])
-        // What came between the two is missing.
+        // There is a gap between the full CRL and the delta's base.
         #expect(try admitted(whole: 4, since: 5) == [])
         #expect(try admitted(whole: 5, since: 5, end: "20260701") == [])
     }
@@ -121,7 +121,7 @@ import Testing
         #expect(try self.admitted(authority, lists, points(two, one)) == [Self.good])
         #expect(try self.admitted(authority, lists, points(two)) == [])
         #expect(try self.admitted(authority, lists + [list("http://a.example/2.crl", 1)], points(two)) == [Self.good])
-        // The point tells of certificates that were revoked for one reason, or another authority has its lists.
+        // The distribution point covers only one reason, or has another CRL issuer.
         #expect(try self.admitted(authority, lists, points(one + [0x81, 2, 6, 0x40])) == [])
         let other = DERWriter.value(0xA2, DERWriter.value(0xA4, try Authority("Other").name))
         #expect(try self.admitted(authority, lists, points(one + other)) == [])
@@ -159,12 +159,12 @@ import Testing
         let both = try RevocationLists(Array(lists.joined()), of: certificates)
         #expect(try admitted(both, old) == [Self.bad])
         #expect(try admitted(both, new) == [Self.good])
-        // The list of one says nothing of what the other has revoked.
+        // One CA's CRL does not cover the other's certificates.
         let one = try RevocationLists(lists[0], of: certificates)
         #expect(try admitted(one, old) == [])
         #expect(try admitted(one, new) == [Self.good])
         #expect(one.authorities.map { $0.end == nil } == [true, false])
-        // A client may bring the certificate of a namesake that is not known here.
+        // A client's certificate may come from an unknown CA with the same name.
         #expect(try admitted(RevocationLists(lists[0], of: [certificates[1]]), old) == [])
     }
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Cryptography
 
-/// An authority, one that it has certified, and two clients of that.
+/// A root CA, an intermediate CA and two client certificates.
 @Suite struct RevocationTests {
     /// The certificate of `CN=Root`.
     private static let root = """
@@ -14,7 +14,7 @@ import Testing
         BAMCA0gAMEUCIDu6NRm/bjFNYbGBjycWLjSdQUtODObPfTISt8mF9tItAiEA1mq9HqoRz629OeTOpiKNfNju0hbdpzr9yOBMBsMy\
         Dyg=
         """
-    /// The certificate of `CN=Clients`, which the first one has issued.
+    /// The intermediate `CN=Clients`, issued by the root.
     private static let clients = """
         MIIBdzCCAR6gAwIBAgIUftZbM44LtTh7EZmmLO3M4iuI8EEwCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEUm9vdDAgFw0yNjEyMjMw\
         MjQzMjhaGA8yMTI2MTEyOTAyNDMyOFowEjEQMA4GA1UEAwwHQ2xpZW50czBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABHpwRoqW\
@@ -23,7 +23,7 @@ import Testing
         SM49BAMCA0cAMEQCIC4P6s8pfTiUCmuavm/LyD2WvsZ5xyJizff9zmVqTG+XAiBukgLtAbTlgARjVOcr0qv/q7lV8uGAis9+VZfP\
         n3mbaA==
         """
-    /// A client's certificate, issued by that.
+    /// A client certificate issued by the intermediate.
     private static let good = """
         MIIBcjCCARigAwIBAgIUWjYy/ZQ+KtdmAGq3WOm54RN+CfowCgYIKoZIzj0EAwIwEjEQMA4GA1UEAwwHQ2xpZW50czAgFw0yNjEy\
         MjMwMjQzMjhaGA8yMTI2MTEyOTAyNDMyOFowDzENMAsGA1UEAwwEZ29vZDBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABPZ6iIKb\
@@ -31,7 +31,7 @@ import Testing
         qewQU6OIx9DGQGMPJ4L2QaDzPTAfBgNVHSMEGDAWgBT+J+J1NauqJpIWfgGQZG6yffe8yDAJBgNVHRMEAjAAMAoGCCqGSM49BAMC\
         A0gAMEUCIQC266NawWZkxBsPwjs/zDZak+ttrKym/r/PurIgpV6SVwIgVakEh3YBsNQN206h77OhCVDw1k6fcYtoB1L/e52E13Q=
         """
-    /// One that was revoked.
+    /// A revoked client certificate.
     private static let bad = """
         MIIBcDCCARegAwIBAgIUBpRO7pDk/iKEcH3NN+pu08TI/8cwCgYIKoZIzj0EAwIwEjEQMA4GA1UEAwwHQ2xpZW50czAgFw0yNjEy\
         MjMwMjQzMjhaGA8yMTI2MTEyOTAyNDMyOFowDjEMMAoGA1UEAwwDYmFkMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE0zWrFb1a\
@@ -39,31 +39,31 @@ import Testing
         9V5dMyZuOxeryHlXS6Xvk/baMB8GA1UdIwQYMBaAFP4n4nU1q6omkhZ+AZBkbrJ997zIMAkGA1UdEwQCMAAwCgYIKoZIzj0EAwID\
         RwAwRAIgdqwJFMAKHx6BTj6WiZWt73Ic6pe5+xcq4pKlr0V4ml4CICZOuAriZfcA74HAKLUQL5vHxcCEjHN2L/U6nGxemFfK
         """
-    /// The first authority's list, which is empty.
+    /// The root's empty CRL.
     private static let rootList = """
         MIGVMD0wCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEUm9vdBcNMjYxMjIzMDI0MzI4WhgPMjEyNTA3MTcwMjQzMjhaMAoGCCqGSM49\
         BAMCA0gAMEUCIQCZ2IjICH6lG17cmTp+RZMlDJLFrhRUHX8TpJoOKE7WIQIgMYw/6HgbhUw0tjnOqy1/TEwXrgfiQ65Iz8z9rtI3\
         XtQ=
         """
-    /// A later one, with the second authority.
+    /// A later root CRL that revokes the intermediate.
     private static let rootListOfClients = """
         MIG+MGYwCgYIKoZIzj0EAwIwDzENMAsGA1UEAwwEUm9vdBcNMjYxMjIzMDI0MzI4WhgPMjEyNTA3MTcwMjQzMjhaMCcwJQIUftZb\
         M44LtTh7EZmmLO3M4iuI8EEXDTI2MTIyMzAyNDMyOFowCgYIKoZIzj0EAwIDSAAwRQIhAOLml+uec5xWrIChJg8kWsRlP3Dhwf2X\
         YVsDYYPUr/FnAiBO2FLSJBnAuACqDda5eJLhR/ccwMf2tYIt3/p77p8csA==
         """
-    /// The second authority's list, with one client.
+    /// The intermediate's CRL, which revokes one client.
     private static let clientsList = """
         MIHBMGkwCgYIKoZIzj0EAwIwEjEQMA4GA1UEAwwHQ2xpZW50cxcNMjYxMjIzMDI0MzI4WhgPMjEyNTA3MTcwMjQzMjhaMCcwJQIU\
         BpRO7pDk/iKEcH3NN+pu08TI/8cXDTI2MTIyMzAyNDMyOFowCgYIKoZIzj0EAwIDSAAwRQIgNuyWl7X+Y76Lnf2kbbh43HyDiUFK\
         JWYCbJoO0C0xQzECIQDo8MmA/fU8Xh22hrI5dzgtPP9tozKYrIYT4KQNjJUJjA==
         """
-    /// An earlier one, which was good until 2021.
+    /// An earlier CRL that expired in 2021.
     private static let oldList = """
         MIGVMD4wCgYIKoZIzj0EAwIwEjEQMA4GA1UEAwwHQ2xpZW50cxcNMjAwMTAxMDAwMDAwWhcNMjEwMTAxMDAwMDAwWjAKBggqhkjO\
         PQQDAgNHADBEAiA/S/fOgspNjNE0oDFZkTLeWLDmo6QKO52YT3YPUl3cBwIgNQYJkmrdZroX7Ajw+iTpTdW/OwChinjrCc4EJ4uN\
         fA8=
         """
-    /// The same with another signature.
+    /// A CRL with a forged signature.
     private static let forgedList = """
         MIGVMD4wCgYIKoZIzj0EAwIwEjEQMA4GA1UEAwwHQ2xpZW50cxcNMjAwMTAxMDAwMDAwWhcNMjEwMTAxMDAwMDAwWjAKBggqhkjO\
         PQQDAgNHADBEAiA/S/fOgspNjNE0oDFZkTLeWLDmo6QKO52YT3YPUl3cBwIgNQYJkmrdZroX7Ajw+iTpTdW/OwChinjrCc4EJ4uM\
@@ -93,11 +93,11 @@ import Testing
         let lists = try RevocationLists(Self.file(Self.clientsList), of: Self.both)
         #expect(lists.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!lists.permit(Self.bytes(Self.bad), now: Self.now))
-        // Its own clients are another matter.
+        // Certificates presented directly under the root are still rejected.
         #expect(!lists.permit(Self.bytes(Self.clients), now: Self.now))
         #expect(lists.authorities.map(\.isUnasked) == [true, false])
         #expect(lists.authorities.map { $0.end == nil } == [true, false])
-        // What is above an authority that nobody names here is not asked.
+        // A root that is not configured is not checked.
         let alone = try RevocationLists(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])
         #expect(alone.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!alone.permit(Self.bytes(Self.bad), now: Self.now))
@@ -113,7 +113,7 @@ import Testing
         let end = 1_609_459_200
         #expect(lists.authorities.map(\.name) == ["CN=Root", "CN=Clients"] && lists.authorities.last?.end == end)
         #expect(lists.permit(Self.bytes(Self.good), now: end) && !lists.permit(Self.bytes(Self.good), now: end + 1))
-        // Of several, all hold.
+        // All of a CA's CRLs apply.
         let three = try RevocationLists(Self.file(Self.rootList, Self.clientsList, Self.oldList), of: Self.both)
         #expect(three.permit(Self.bytes(Self.good), now: Self.now))
         #expect(!three.permit(Self.bytes(Self.bad), now: Self.now))

@@ -3,14 +3,14 @@ import Testing
 
 @testable import Cryptography
 
-/// An authority whose certificates and lists have whatever a test wants, also what no program of today writes.
+/// A CA that encodes arbitrary certificates and CRLs, including forms that current tools do not produce.
 struct WrittenAuthority {
     private static let algorithm = sequence([0x06, 0x08, 0x2A, 0x86, 0x48, 0xCE, 0x3D, 0x04, 0x03, 0x02])
     private static let start = time("20260101")
 
     let name: [UInt8]
     let key: SigningKey
-    /// What certificates call its key; empty where they do not.
+    /// The key identifier; empty to omit it.
     private let keyName: [UInt8]
 
     init(_ name: String, keyName: [UInt8] = []) throws {
@@ -19,12 +19,12 @@ struct WrittenAuthority {
         self.key = try #require(SigningKey.make())
     }
 
-    /// Its own certificate, which it has issued itself.
+    /// The CA's self-signed certificate.
     func certificate() throws -> [UInt8] {
         try self.issue(1, to: self.name, self.key, Self.extensions(of: self))
     }
 
-    /// The certificate that it has issued to another authority.
+    /// Issues a certificate to another CA.
     func certify(_ serial: UInt8, _ other: WrittenAuthority) throws -> [UInt8] {
         try self.issue(serial, to: other.name, other.key, Self.extensions(of: other))
     }
@@ -52,9 +52,7 @@ struct WrittenAuthority {
         return try self.signed(Array(fields.joined()))
     }
 
-    /// A list of entries as ``entry(_:_:)`` writes them.
-    ///
-    /// `end`: The day when the next list is due.
+    /// A CRL with entries from ``entry(_:_:)``; `end` is the date of `nextUpdate`.
     func list(_ entries: [[UInt8]] = [], _ extensions: [[UInt8]] = [], end: String = "20300101") throws -> [UInt8] {
         let fields: [[UInt8]] = [
             [2, 1, 1], Self.algorithm, self.name, Self.start, Self.time(end),
@@ -80,14 +78,14 @@ struct WrittenAuthority {
     }
 }
 
-/// Parts of certificates and lists.
+/// Building blocks of certificates and CRLs.
 extension WrittenAuthority {
     private static func extensions(of authority: WrittenAuthority) -> [[UInt8]] {
         let name = named(14, DERWriter.value(4, authority.keyName))
         return [named(19, sequence([1, 1, 0xFF]), isCritical: true)] + (authority.keyName.isEmpty ? [] : [name])
     }
 
-    /// An entry for a certificate's number.
+    /// A CRL entry for a serial number.
     static func entry(_ serial: UInt8, _ extensions: [UInt8]...) -> [UInt8] {
         sequence([2, 1, serial] + start + (extensions.isEmpty ? [] : sequence(Array(extensions.joined()))))
     }
@@ -101,18 +99,18 @@ extension WrittenAuthority {
 
     static func number(_ number: UInt8) -> [UInt8] { named(20, [2, 1, number]) }
 
-    /// What makes a list one of the changes since another.
+    /// A delta CRL indicator.
     static func changes(since number: UInt8) -> [UInt8] { named(27, [2, 1, number], isCritical: true) }
 
-    /// What limits a list to some certificates.
+    /// An issuing distribution point extension.
     static func scope(_ fields: [UInt8]) -> [UInt8] { named(28, sequence(fields), isCritical: true) }
 
-    /// The name of a distribution point, as a certificate and a list have it.
+    /// A distribution point name, for certificates and CRLs.
     static func point(_ address: String) -> [UInt8] {
         DERWriter.value(0xA0, DERWriter.value(0xA0, DERWriter.value(0x86, Array(address.utf8))))
     }
 
-    /// An extension that nobody knows.
+    /// An unknown extension.
     static func unknown(isCritical: Bool) -> [UInt8] {
         sequence([6, 3, 0x88, 0x37, 1] + (isCritical ? [1, 1, 0xFF] : []) + [4, 2, 5, 0])
     }
