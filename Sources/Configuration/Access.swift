@@ -1,4 +1,4 @@
-// Authentication of a route's clients, and what pages of other origins may do there (CORS).
+// Client authentication and CORS settings of a route.
 
 extension Route {
     /// How clients authenticate: one of `basic_auth`, `forward_auth`, `jwt` and `openid`.
@@ -9,12 +9,14 @@ extension Route {
         case service(ForwardAuth)
         /// `jwt`.
         case token(Tokens)
-        /// `openid`, with the `jwt` that may stand beside it.
+        /// `openid`, optionally combined with `jwt`.
         indirect case openID(OpenID)
-        /// `off` on a route whose listener tells backends who clients are by these header fields: clients cannot send them here.
+        /// `off` on a route whose listener authenticates.
+        ///
+        /// The listener's identity headers are stripped from requests.
         case open(hiding: [String])
 
-        /// Header fields that tell backends who the client is, once it has proven that.
+        /// The headers that pass an authenticated client's identity to backends.
         package var identityHeaders: [String] {
             switch self {
             case .password(let passwords): passwords.userHeader.map { [$0] } ?? []
@@ -25,7 +27,7 @@ extension Route {
             }
         }
 
-        /// The parameter of the query that may have a token; nil for none.
+        /// The query parameter that may carry a token, if any.
         package var tokenParameter: String? {
             switch self {
             case .token(let tokens): tokens.parameter
@@ -35,46 +37,47 @@ extension Route {
         }
     }
 
-    /// The `basic_auth` of a route or a listener: names and passwords (RFC 7617).
+    /// The `basic_auth` settings of a route or listener (RFC 7617).
     package struct Passwords: Sendable, Equatable {
-        /// `users_file`: a file as `htpasswd` writes it; nil when the users are listed in ``users``.
+        /// `users_file`: an `htpasswd` file; nil if the users are listed in ``users``.
         package var file: String?
         /// `users`: password hashes by user name.
         package var users: [String: String] = [:]
-        /// What browsers show when they ask for a password.
+        /// The realm shown in the browser's password prompt.
         ///
         /// Default `Restricted`.
         package var realm = "Restricted"
-        /// A header field that tells the backend the user's name; nil for none.
+        /// The header that passes the user name to the backend, if any.
         package var userHeader: String?
     }
 
-    /// The `forward_auth` of a route or a listener: a service is asked about each request.
+    /// The `forward_auth` settings of a route or listener: an external service authorizes each request.
     package struct ForwardAuth: Sendable, Equatable {
-        /// Index of its pool in ``Configuration/pools``.
+        /// The index of the auth service's pool in ``Configuration/pools``.
         package var pool: Int
         /// The path that is requested from the service, with a query if there is one.
         ///
         /// Default `/`.
         package var path: String
-        /// The value of `Host` that the service gets; nil, the default, for the client's.
+        /// The `Host` header sent to the auth service; nil, the default, forwards the client's.
         package var host: String?
-        /// Header fields of the service's answer that the backend gets; it gets fields with these names from nobody else.
+        /// Headers copied from the auth response to the backend request; clients cannot set them.
         package var copiedHeaders: [String]
-        /// Where clients can sign in when the service answers 401; nil passes that answer on to them.
+        /// The redirect target when the auth service returns 401; nil forwards the 401 to the client.
         package var signIn: String?
-        /// Who is led there, and to where the service itself leads; all others get 401.
+        /// Which clients get login redirects, including the auth service's own; all others get 401.
         ///
-        /// Default ``SignInFor/browsers``.
+        /// Default `browsers`.
         package var signInFor = SignInFor.browsers
-        /// What the sign-in is told of the page to which people come back; nil for the path on its own host, and the URL on others.
+        /// The form of the return address passed to the login page; nil uses the path on the same host, otherwise the
+        /// URL.
         package var returnsTo: WayBack?
-        /// Names of the request's header fields that the service gets, besides those that the node writes; nil for all.
+        /// The request headers sent to the auth service, besides those that Apus adds; nil sends all.
         package var sentHeaders: [String]?
 
-        /// `sign_in_for`.
+        /// `login_for`: which clients are redirected to the login page.
         package enum SignInFor: String, Sendable, CaseIterable {
-            /// Who asks for a page.
+            /// Clients that request a web page.
             case browsers
             case all
             case none
@@ -92,15 +95,15 @@ extension Route {
         package var issuers: [String]
         /// Accepted audiences, one of which a token must be for; empty for any.
         package var audiences: [String]
-        /// How far the clocks of the issuer and of this node may differ.
+        /// The allowed clock skew between the issuer and this node.
         ///
-        /// Default 1 min, as Envoy.
+        /// Default 1 min, as in Envoy.
         package var leeway: Duration
-        /// The cookie that has the token; nil when it is in `Authorization: Bearer`.
+        /// The cookie that carries the token; nil uses `Authorization: Bearer`.
         package var cookie: String?
-        /// A parameter of the query that may have the token where a request has none otherwise; nil for none.
+        /// The query parameter to fall back to if the request has no other token.
         package var parameter: String?
-        /// Header fields for the backend, each with the claim whose value it gets.
+        /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine]
     }
 
@@ -113,41 +116,41 @@ extension Route {
 
     /// The `cors` of a route or a listener.
     package struct CrossOrigin: Sendable, Equatable {
-        /// Origins in which one `*` may stand for a part of the host or for a port; nil for all.
+        /// Allowed origins, where one `*` may match part of the host or a port; nil allows all.
         package var origins: [String]?
-        /// Methods that pages of these origins may use; empty for all.
+        /// Allowed methods; empty allows all.
         package var methods: [String] = []
-        /// Header fields that these pages may send; empty for all.
+        /// Allowed request headers; empty allows all.
         package var headers: [String] = []
-        /// Header fields of answers that these pages may read, besides those that all pages may read.
+        /// Response headers exposed to scripts, besides the CORS-safelisted ones.
         package var exposedHeaders: [String] = []
         /// Whether browsers send cookies and passwords along.
         package var allowsCredentials = false
-        /// How long a browser may remember the answer to a preflight request; nil for the browser's own default.
+        /// How long a browser may cache a preflight response; nil uses the browser's default.
         package var maxAge: Duration?
     }
 }
 
 extension Listener {
-    /// Header fields that count as clients send them though a proof may replace them: those by which clients prove who they are, and
-    /// those that the node reads itself.
+    /// Headers that are never stripped, although authentication may overwrite them: credentials, and headers that Apus
+    /// reads itself.
     fileprivate static let sentFields: Set<String> = [
         "authorization", "cookie", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
         "x-forwarded-port", "x-forwarded-prefix", "x-forwarded-client-cert", "x-request-id", "traceparent",
         "tracestate", "via", "cdn-loop", "max-forwards",
     ]
 
-    /// A field's name as applications compare it, many of which take an underscore or a dot for a hyphen.
+    /// Normalizes a header name, since many applications treat `_` and `.` as `-`.
     static func folded(_ name: String) -> String {
         name.lowercased().replacing("_", with: "-").replacing(".", with: "-")
     }
 }
 
 extension [Route] {
-    /// All header fields by which these routes tell backends who the client is.
+    /// The identity headers of all these routes.
     package var identityHeaders: [String] { flatMap { $0.authentication?.identityHeaders ?? [] } }
 
-    /// Header fields that clients cannot send on any route of their listener, since one of these tells by them who the client is.
+    /// Headers stripped on every route of the listener, because at least one route uses them as identity headers.
     package var hiddenHeaders: [String] {
         let others = flatMap { route in
             if case .open(let names)? = route.authentication { names } else { [String]() }

@@ -1,7 +1,7 @@
-/// Peers that a list such as `trusted_proxies` names.
+/// An entry of an address list such as `trusted_proxies`.
 package enum AddressRange: Sendable, Hashable {
-    /// The addresses that begin like `bytes` (4 or 16, in network order) for `prefix` bits; the bits behind are zero.
+    /// A CIDR range: 4 or 16 bytes in network order, with all bits after `prefix` zero.
     case network(bytes: [UInt8], prefix: Int)
-    /// `unix`: whoever connects to a Unix socket.
+    /// `unix`: any peer on a Unix socket.
     case unix
 }

@@ -1,26 +1,25 @@
 import Base
 
 extension Configuration {
-    /// Who may use the admin API, and who may change something by it: the `admin` section without its first address.
+    /// Access control for the admin API: the `admin` section except for its first address.
     package struct AdminAccess: Sendable, Equatable {
         /// Addresses on which the API listens besides ``Configuration/admin``; at most seven, by default none.
         package var otherAddresses: [Endpoint]
         /// Host names that browsers may use for the API besides addresses and `localhost`, in lower case.
         package var hosts: [String]
-        /// The absolute path of a file with the tokens that clients on TCP need; nil, the default, where they need none.
+        /// The absolute path of the file of tokens required from TCP clients; nil, the default, requires none.
         package var tokenFile: String?
-        /// On which addresses commands are accepted; on all by default.
+        /// Which addresses accept commands; all by default.
         package var commands: Commands
 
-        /// On which addresses commands are accepted.
+        /// Which admin addresses accept commands.
         package enum Commands: String, Sendable, CaseIterable {
-            /// On all addresses.
             case all
-            /// On Unix sockets alone.
+            /// Unix sockets only.
             case socket
         }
 
-        /// Access without restrictions, except for those that the arguments set.
+        /// Access is unrestricted by default.
         package init(
             otherAddresses: [Endpoint] = [],
             hosts: [String] = [],
@@ -46,7 +45,7 @@ extension Configuration {
 }
 
 extension Endpoint {
-    /// Whether only processes of this host reach it.
+    /// Whether the endpoint is reachable only from this host.
     package var isOfThisHost: Bool {
         switch self {
         case .unix: true

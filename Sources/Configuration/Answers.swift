@@ -1,50 +1,51 @@
 package import Base
 
-/// How a listener or a route changes answers; a route takes over from its listener what it does not set itself.
+/// Response settings of a listener or route; a route inherits unset values from its listener.
 package struct Answers: Sendable, Equatable {
-    /// `error_pages`: replace the node's own error texts; for each format the first page that is for the status is used.
+    /// `error_pages`, which replace the built-in error bodies; per format, the first page matching the status is used.
     package var pages: [ErrorPage] = []
-    /// `intercept_errors`: statuses for which a backend's answer is replaced by an error page, too; nil for none.
+    /// `intercept_errors`: backend statuses that are also replaced by an error page; nil for none.
     package var intercepted: [ClosedRange<Int>]?
-    /// Whether that holds also for what backends wrote for programs: a route's own `intercept_errors` says so, and a listener's does not.
+    /// Whether machine-readable error bodies are intercepted too; true only if the route itself sets
+    /// `intercept_errors`.
     package var interceptsPrograms = false
     /// `compression`; nil for none.
     @Boxed package var compression: Compression?
-    /// `rewrite_back`; nil, the default, rewrites URIs of the host that only the backend saw.
+    /// `rewrite_back`; nil, the default, rewrites only URIs that contain the backend-facing host.
     @Boxed package var rewriteBack: RewriteBack?
 
     /// `response_rules`; nil for none.
     package var rules: [ResponseRule]?
 
-    /// An entry of `response_rules`: which answers it changes, and how.
+    /// An entry of `response_rules`: match conditions and the changes to apply.
     package struct ResponseRule: Sendable, Equatable {
-        /// Empty for all.
+        /// The statuses to match; empty matches all.
         package var statuses: [ClosedRange<Int>] = []
-        /// Conditions on the answer's header fields, whose names are in lower case.
+        /// Conditions on response headers, with lowercase names.
         package var fields: [Route.NamedValue] = []
         package var headers = Route.HeaderChanges()
         package var replacements: [Replacement] = []
         /// Nil leaves `Expires` and `Cache-Control` alone.
         package var expiry: Expiry?
-        /// The new status; nil keeps the answer's.
+        /// The new status; nil keeps the original.
         package var status: Int?
 
-        /// An entry of `replace`: another value for a header field whose whole value matches.
+        /// An entry of `replace`: rewrites a header whose whole value matches a regex.
         package struct Replacement: Sendable, Equatable {
-            /// In lower case.
+            /// The lowercase header name.
             package var name: String
             package var regex: String
-            /// `${1}` and so on stand for what the expression's groups matched.
+            /// The replacement, in which `${1}` and so on refer to capture groups.
             package var text: String
         }
 
-        /// `expires`, as nginx has it.
+        /// `expires`, as in nginx.
         package enum Expiry: Sendable, Equatable {
-            /// From the answer's time on.
+            /// Relative to the time of the response.
             case after(Duration)
-            /// `epoch`: browsers have to ask again each time.
+            /// `epoch`: browsers must always revalidate.
             case past
-            /// `max`: ten years, for what gets another URL when it changes.
+            /// `max`: ten years, for content with versioned URLs.
             case never
         }
     }
@@ -52,38 +53,36 @@ package struct Answers: Sendable, Equatable {
     package struct ErrorPage: Sendable, Equatable {
         /// One status, or all from 400 to 499 or from 500 to 599.
         package var statuses: ClosedRange<Int>
-        /// The page's format, by the extension of the file's name.
+        /// The format, derived from the file extension.
         package var format: Format
         /// The absolute path of a file.
         package var path: String
 
         package enum Format: String, Sendable, CaseIterable {
-            /// A page for people.
             case html
-            /// A document for programs.
             case json
             case txt
-            /// A whole answer, as the files of HAProxy's `errorfile` are; its head says what follows.
+            /// A complete HTTP response including its head, like HAProxy's `errorfile`.
             case http
         }
     }
 
     package struct Compression: Sendable, Equatable {
-        /// Whether answers are compressed; a route can switch off what its listener has switched on.
+        /// Whether responses are compressed; a route can disable its listener's compression.
         package var isOn = true
-        /// Codings, best first.
+        /// Content codings in order of preference.
         ///
-        /// Default zstd and gzip: for clients that accept both, zstd gives the smaller answers.
+        /// Default zstd, then gzip, because zstd compresses better.
         package var encodings = Encoding.allCases
-        /// Media types, in which one `*` stands for any text.
+        /// The media types to compress; each may contain one `*` wildcard.
         package var types = Self.textTypes
-        /// The smallest answer, in bytes, that is compressed.
+        /// The minimum response size to compress, in bytes.
         ///
         /// Default 1 KiB: less fits in one packet anyway.
         package var sizeMin = 1_024
-        /// 1 to 9: from the quickest to the smallest.
+        /// The compression level, from 1 (fastest) to 9 (smallest).
         ///
-        /// Default 1, as nginx and HAProxy: the next ones cost several times the processor's time for some per cent.
+        /// Default 1, as in nginx and HAProxy: higher levels cost several times the CPU for a few percent.
         package var level = 1
 
         package enum Encoding: String, Sendable, CaseIterable {
@@ -93,15 +92,14 @@ package struct Answers: Sendable, Equatable {
             case gzip
         }
 
-        /// Types that are text, whatever it is for, and the few others that gain by it; most pictures, films and archives are
-        /// compressed already.
+        /// Text and other compressible media types; most images, videos and archives are already compressed.
         package static let textTypes = [
             "text/*", "application/json", "application/javascript", "application/x-javascript", "application/xml",
             "application/*+json", "application/*+xml", "application/wasm", "image/svg+xml", "image/x-icon", "image/bmp",
             "font/ttf", "font/otf", "application/vnd.ms-fontobject",
         ]
 
-        /// Whether a type is among them.
+        /// Whether a media type matches ``textTypes``.
         package static func isText(_ type: String) -> Bool {
             self.textTypes.contains { pattern in
                 let parts = pattern.split(separator: "*", omittingEmptySubsequences: false)
@@ -114,11 +112,11 @@ package struct Answers: Sendable, Equatable {
     package struct RewriteBack: Sendable, Equatable {
         /// Which URIs are rewritten besides those that the lists below name.
         package var scope = Scope.hosts
-        /// `locations`: beginnings of URIs in Location, Content-Location and Refresh.
+        /// `locations`: URI prefixes to replace in Location, Content-Location and Refresh.
         package var locations: [Replacement] = []
-        /// `cookie_paths`: beginnings of the paths that cookies are for.
+        /// `cookie_paths`: prefixes to replace in the cookie Path attribute.
         package var cookiePaths: [Replacement] = []
-        /// `cookie_domains`: domains that cookies are for.
+        /// `cookie_domains`: replacements for the cookie Domain attribute.
         package var cookieDomains: [Replacement] = []
 
         /// The settings where neither the route nor its listener has a `rewrite_back`.
@@ -128,25 +126,23 @@ package struct Answers: Sendable, Equatable {
         package enum Scope: Sendable, Equatable {
             /// `false`.
             case nothing
-            /// Where the backend names the host that only it saw; the default, since clients cannot use that.
+            /// URIs with the backend-facing host; the default, since clients cannot use them.
             case hosts
             /// `true`: paths without a host as well.
             case all
         }
     }
 
-    /// A text that backends write, and the one that clients get instead.
+    /// A string in backend responses and its replacement.
     package struct Replacement: Sendable, Equatable {
-        /// The backend's text.
         package var from: String
-        /// The client's.
         package var to: String
     }
 
-    /// The settings where neither the route nor its listener has any.
+    /// The settings used if neither the route nor its listener has any.
     package static let defaults = Self()
 
-    /// The settings that apply to a route: its own, and its listener's for those that it leaves out.
+    /// Returns the route's effective settings, taking unset values from the listener.
     package func over(_ listener: Self) -> Self {
         Self(
             pages: self.pages + listener.pages,

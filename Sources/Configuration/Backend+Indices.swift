@@ -2,10 +2,9 @@ extension [Pool.Backend] {
     /// How many entries of the other list a backend is compared with before it is looked up by name.
     private static var reach: Int { 4 }
 
-    /// For each backend its index in another list, by name; nil for one that is not there.
+    /// Returns each backend's index in another list, matched by name, or nil if it is absent.
     ///
-    /// Lists mostly differ in a few backends. Those that both have are then found by comparing neighbours, and only the others
-    /// are looked up.
+    /// The lists usually differ little, so neighbours are compared first and only the rest is looked up.
     package func indices(in other: [Pool.Backend]) -> [Int?] {
         var indices = [Int?](repeating: nil, count: count)
         var new: [Int] = []

@@ -1,20 +1,21 @@
-/// What an operator decided about whether a pool has a backend, by `apus backend add` or `remove`.
+/// A pool membership override, made with `apus backend add` or `remove`.
 ///
-/// It holds on every node of the cluster, whatever the node's file, a name or a list of backends says.
+/// It applies on every node and takes precedence over the configuration file, DNS and backend lists.
 package struct BackendAddition: Sendable, Hashable {
     package enum Change: Sendable, Hashable {
-        /// The pool has the backend, with this weight, 0 to 256, and otherwise as an entry of the configuration that is nothing
-        /// but an address. Where an entry of the pool's own has the address, that one holds.
+        /// Adds the backend with this weight (0 to 256) and default settings.
+        ///
+        /// An existing entry with the same address takes precedence.
         case added(weight: Int)
-        /// The pool does not have the backend, wherever it comes from.
+        /// Removes the backend, whatever its source.
         case removed
     }
 
-    /// Where the backend listens, in its ``Endpoint/canonical`` form; a host name is looked up like that of a configured backend.
+    /// The ``Endpoint/canonical`` address; a host name is resolved like that of a configured backend.
     package var address: Endpoint
     package var change: Change
 
-    /// States a decision about an address in any form.
+    /// Creates an override, canonicalizing the address.
     package init(address: Endpoint, change: Change) {
         self.address = address.canonical
         self.change = change
@@ -22,8 +23,7 @@ package struct BackendAddition: Sendable, Hashable {
 }
 
 extension Pool.Backend {
-    /// Whether it listens at an address, which is in its ``Endpoint/canonical`` form: at its own, or at one that its host name
-    /// has now.
+    /// Whether the configured or a currently resolved address equals this ``Endpoint/canonical`` address.
     package func isAt(_ address: Endpoint) -> Bool {
         self.address.canonical == address || resolved.contains(address)
     }

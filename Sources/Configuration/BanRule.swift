@@ -1,46 +1,46 @@
-/// An element of `ban`: what counts against a client, and for how long it is refused when that is too much.
+/// An entry of `ban`: which offenses get a client banned, and for how long.
 package struct BanRule: Sendable, Equatable {
-    /// What counts, besides ``statuses`` and ``paths``.
+    /// The offenses to count, besides ``statuses`` and ``paths``.
     package var offenses: Set<Offense> = []
-    /// Statuses of answers that count, whoever gives them.
+    /// Response statuses that count as offenses, whether local or from a backend.
     package var statuses: [ClosedRange<Int>] = []
-    /// Beginnings of paths that no regular client asks for.
+    /// Path prefixes that no legitimate client requests.
     package var paths: [String] = []
-    /// How many lead to a ban, over all nodes, 1 to 10,000.
+    /// The cluster-wide number of offenses that triggers a ban, 1 to 10,000.
     ///
-    /// Default 10, and 1 where only ``paths`` count.
+    /// Default 10, or 1 if only ``paths`` are counted.
     package var count = 10
     /// `within`, 1 s to 24 h.
     package var window = Duration.seconds(600)
     /// `for`: how long the first ban lasts; each further one lasts twice as long as the one before.
     package var duration = Duration.seconds(600)
-    /// `max`: how long a ban lasts at most.
+    /// `max`: the maximum ban duration.
     package var longest = Duration.seconds(86_400)
-    /// What tells clients apart; nil, the default, for their addresses.
+    /// The key that identifies a client; nil, the default, uses its IP address.
     package var key: Pool.HashKey?
-    /// Clients that no listener ever refuses for a ban.
+    /// Clients exempt from bans on all listeners.
     package var except: [AddressRange] = []
-    /// Addresses that the listener refuses.
+    /// Blocklists of addresses that the listener rejects.
     package var lists: [BanList] = []
 
     package enum Offense: String, Sendable, CaseIterable {
-        /// The node has refused a request by a limit, by a route, or as malformed.
+        /// A request was rejected by a limit, by a route or as malformed.
         case refusals
         /// A password or a token was wrong.
         case failedSignIns = "failed_sign_ins"
         case requests
     }
 
-    /// Whether anything counts; a rule may have lists or exceptions alone.
+    /// Whether the rule counts any offense; it may have only blocklists or exemptions.
     package var countsAnything: Bool { !offenses.isEmpty || !statuses.isEmpty || !paths.isEmpty }
 }
 
-/// Where a list of addresses and networks is that others keep.
+/// The source of an externally maintained IP blocklist.
 package enum BanList: Sendable, Equatable {
     case file(String)
     case url(Pool.RemoteList)
 
-    /// What tells it from other lists; it may have secrets.
+    /// The path or URL that identifies the list; may contain secrets.
     package var place: String {
         switch self {
         case .file(let path): path
@@ -48,12 +48,12 @@ package enum BanList: Sendable, Equatable {
         }
     }
 
-    /// What logs and reports call it.
+    /// The name shown in logs and reports.
     package var name: String { if case .url(let list) = self { list.name } else { place } }
 }
 
 extension Configuration {
-    /// Clients that no ban holds for: those that any rule excepts.
+    /// The clients that any rule exempts from bans.
     package var neverBanned: [AddressRange] {
         listeners.flatMap { $0.bans + $0.routes.flatMap(\.bans) }.flatMap(\.except)
     }

@@ -1,38 +1,38 @@
-/// The `certificates` section: where listeners with `tls: auto` have their certificates from.
+/// The `certificates` section: ACME settings for listeners with `tls: auto`.
 package struct Certificates: Sendable, Equatable {
-    /// The e-mail address at which the authority may reach the operator; nil, the default, for none.
+    /// The contact address of the ACME account; none by default.
     package var email: String?
-    /// The authority that issues them.
+    /// The ACME server that issues certificates.
     ///
     /// Default Let's Encrypt.
     package var authority = Authority.letsEncrypt
-    /// An existing account with the authority; nil, the default, for none.
+    /// An existing account with the CA; none by default.
     package var account: Account?
-    /// How control of a name is proved by DNS records; nil, the default, to prove it by one of ``challenges``.
+    /// Settings for the DNS-01 challenge; nil, the default, uses ``challenges``.
     package var dns: DNS?
-    /// Ways to prove control of a name without DNS, the preferred one first.
+    /// The non-DNS challenge types in order of preference.
     ///
-    /// Default: what the listeners' ports suggest.
+    /// The default depends on the listeners' ports.
     package var challenges = Challenge.allCases
 
-    /// A way to prove control of a name to an authority that comes to see.
+    /// An ACME challenge type for which the CA connects to this node.
     package enum Challenge: String, Sendable, CaseIterable {
-        /// By an answer on port 80 (RFC 8555, 8.3).
+        /// An HTTP response on port 80 (RFC 8555, 8.3).
         case http = "http-01"
-        /// By a certificate on port 443 (RFC 8737).
+        /// A challenge certificate on port 443 (RFC 8737).
         case tls = "tls-alpn-01"
     }
 
-    /// The kind of certificate, by the authority's own names; nil, the default, for its usual one.
+    /// The ACME certificate profile; nil uses the CA's default.
     package var profile: String?
-    /// The common name of the authority that a certificate's chain is to lead to; nil, the default, for the usual chain.
+    /// The common name of the preferred chain's root CA; nil uses the default chain.
     package var chain: String?
 
-    /// An authority that speaks ACME (RFC 8555).
+    /// An ACME server (RFC 8555).
     package struct Authority: Sendable, Equatable {
         /// The URL of its ACME directory.
         package var url: String
-        /// PEM file of the authorities that its own certificate may be signed by; nil, the default, for the system's.
+        /// The PEM file of CAs that verify the server's certificate; nil, the default, uses the system trust store.
         package var authorities: String?
 
         package init(url: String, authorities: String? = nil) {
@@ -42,9 +42,9 @@ package struct Certificates: Sendable, Equatable {
 
         /// `letsencrypt`.
         package static let letsEncrypt = Self(url: "https://acme-v02.api.letsencrypt.org/directory")
-        /// `zerossl`, with which an account must exist already.
+        /// `zerossl`, which requires an existing account.
         static let zeroSSL = Self(url: "https://acme.zerossl.com/v2/DV90")
-        /// Authorities that the configuration can name without their URL.
+        /// ACME servers that can be configured by name.
         static let known = [
             "letsencrypt": letsEncrypt,
             "letsencrypt-staging": Self(url: "https://acme-staging-v02.api.letsencrypt.org/directory"),
@@ -52,33 +52,32 @@ package struct Certificates: Sendable, Equatable {
         ]
     }
 
-    /// Ties the cluster's ACME account to one that somebody has made on the authority's web site (external account binding).
+    /// External account binding (EAB): links the cluster's ACME account to an existing account with the CA.
     package struct Account: Sendable, Equatable {
         package var keyID: String
-        /// The file that has the key, in base64 as the authority shows it.
+        /// The file with the base64 key issued by the CA.
         package var keyFile: String
     }
 
     /// How TXT records are set and removed.
     package struct DNS: Sendable, Equatable {
-        /// Who sets and removes the records.
         package var means: Means
         /// How long to wait until all name servers have a new record.
         ///
         /// Default 30 s.
         package var wait = Duration.seconds(30)
 
-        /// Who sets and removes records.
+        /// The mechanism that creates and removes TXT records.
         package enum Means: Sendable, Equatable {
             /// A program for each of the two steps; both may be the same program.
             case programs(present: String, cleanup: String)
-            /// A name server that takes updates (RFC 2136).
+            /// A name server that accepts dynamic updates (RFC 2136).
             case server(Server)
         }
 
-        /// A name server with the key that it takes updates by.
+        /// A name server and the TSIG key for its updates.
         package struct Server: Sendable, Equatable {
-            /// Where it is: `.ip`.
+            /// Always an `.ip` endpoint.
             package var address: Endpoint
             package var keyName: String
             /// The file with the key in base64, for HMAC-SHA256.

@@ -1,16 +1,16 @@
-/// The `client_limit` of a listener or of a route: what one client may have open at a time.
+/// The `client_limit` of a listener or route: a per-client concurrency limit.
 ///
-/// The nodes of a cluster tell one another of clients that come near to it, so that it holds for all of them together.
+/// Nodes share the counts of clients near the limit, so it applies across the cluster.
 package struct ClientLimit: Sendable, Equatable {
-    /// `connections`, or `sessions` of a listener with `protocol: udp`, 1 to 1,000,000.
+    /// `connections`, or `sessions` for a UDP listener, 1 to 1,000,000.
     ///
-    /// A connection of HTTP counts while it has a request under way, and each request of HTTP/2 counts for itself, as with
-    /// nginx's `limit_conn`.
+    /// As with nginx's `limit_conn`, an HTTP connection counts while a request is in flight, and each HTTP/2 request
+    /// counts separately.
     package var connections: Int
-    /// The value of a request that tells clients apart.
+    /// The key that identifies a client.
     ///
     /// Default `client_ip`.
     package var key = Pool.HashKey.clientIP
-    /// Clients that have no limit, such as the checks of a layer 4 front.
+    /// Exempt clients, such as the health checks of a layer 4 load balancer.
     package var except: [AddressRange] = []
 }

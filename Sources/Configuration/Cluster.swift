@@ -1,20 +1,20 @@
 extension Configuration {
-    /// The `cluster` section: how this node finds the others and talks to them; a file without one is for a single node.
+    /// The `cluster` section: member discovery and gossip settings; absent for a single node.
     package struct Cluster: Sendable, Equatable {
-        /// The cluster's name; part of what packets are sealed with, so that two clusters with one key stay apart.
+        /// The cluster name, an input to packet sealing, so that two clusters with the same key stay separate.
         ///
         /// Default `apus`: most networks have one cluster.
         package var name: String
-        /// Where gossip (UDP) and state transfer (TCP) listen: `.ip`, port 0 for the kernel's choice.
+        /// The `.ip` address for gossip (UDP) and state transfer (TCP); port 0 picks an ephemeral port.
         ///
-        /// Default `0.0.0.0:7946`: other hosts must reach it, and 7946 is what operators of memberlist and serf have open.
+        /// Default `0.0.0.0:7946`: other hosts must reach it, and memberlist and Serf use the same port.
         package var address: Endpoint
-        /// Where others reach this node, when that is not the address that they see, as behind NAT: `.ip`, never an unspecified
-        /// address.
+        /// The `.ip` address advertised to members if it differs from the one they see, as behind NAT; never a
+        /// wildcard.
         package var advertise: Endpoint?
-        /// Members to ask first (`.ip` or `.host`); any living one will do, and this node itself may be among them.
+        /// Seed members (`.ip` or `.host`); one live seed is enough, and the list may include this node.
         ///
-        /// Default none: the others join this one.
+        /// Default none: the others join this node.
         package var join: [Endpoint]
         /// How gossip is protected from hosts that are not members.
         package var security: Security
@@ -22,24 +22,22 @@ extension Configuration {
         ///
         /// Default 100 ms: for 50 nodes it costs each 0.6 MB/s, and balancing gains little from less.
         package var gossipInterval: Duration
-        /// How long a starting node waits for operators' decisions from the cluster while a member may have them, up to 10
-        /// minutes.
+        /// How long a starting node waits to receive the cluster's overrides, up to 10 minutes.
         ///
-        /// Default 10 s: a transfer that takes longer is stuck. Where no member answers, the node does not wait.
+        /// Default 10 s: a slower transfer is stuck. The node does not wait if no member responds.
         package var joinTimeout: Duration
 
         /// How gossip is protected from hosts that are not members.
         package enum Security: Sendable, Equatable {
             /// Packets are sealed with the first key of this file and opened with any of them.
             case keyFile(String)
-            /// Nothing does; only said explicitly, by `insecure: true`.
+            /// No protection; requires an explicit `insecure: true`.
             case insecure
         }
 
-        /// The section as instance N of a host follows it: the ports of `address` and `advertise` move up by N - 1.
+        /// Returns the settings for instance N on a host, with the `address` and `advertise` ports increased by N - 1.
         ///
-        /// - Parameter instance: The node's number among those on its host, from 1 to ``instanceMax``; nil without one.
-        /// - Returns: The same section with this instance's ports.
+        /// `instance` ranges from 1 to ``maxInstance``, or is nil for an unnumbered node.
         package func forInstance(_ instance: Int?) -> Cluster {
             let offset = max(0, (instance ?? 1) - 1)
             var cluster = self

@@ -1,20 +1,20 @@
 extension Configuration {
-    /// Largest configuration in bytes, with all that it includes: room for some ten thousand backends, and a bound on the work
-    /// of reading it.
+    /// The maximum configuration size in bytes, with includes; it fits about ten thousand backends and bounds parsing
+    /// work.
     package static let fileSizeLimit = 1 << 20
 
-    /// Reads and validates a configuration file's text.
+    /// Parses and validates a configuration string.
     ///
     /// - Parameters:
-    ///   - yaml: The text; YAML 1.1 without tags and duplicate keys, at most ``fileSizeLimit`` bytes.
-    ///   - file: Path of the file, for errors and for what is named relative to it.
-    ///   - surroundings: Gives access to included files, to environment variables and to texts in files.
-    ///   - host: The instances among which the configuration is to work.
-    ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid; this target compiles none.
-    ///   - checkFile: Gives what is wrong with a file that the configuration names; this target reads none.
-    ///   - warn: Is called for each thing that should be corrected but does not keep the configuration from being used.
-    /// - Returns: A configuration that keeps every rule.
-    /// - Throws: Everything that is wrong with the file, not the first error alone.
+    ///   - yaml: YAML 1.1 without tags or duplicate keys, at most ``fileSizeLimit`` bytes.
+    ///   - file: The file's path, for error messages and relative paths.
+    ///   - environment: Provides included files, environment variables and values stored in files.
+    ///   - host: The instances that share this host.
+    ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
+    ///   - checkFile: Returns the problems with a referenced file, which this module does not read.
+    ///   - warn: Called for each warning.
+    /// - Returns: The validated configuration.
+    /// - Throws: All errors in the file, not just the first.
     package static func load(
         yaml: String,
         file: String,
@@ -35,19 +35,19 @@ extension Configuration {
         )
     }
 
-    /// Reads and validates a configuration file's bytes: UTF-8, or UTF-16 as some programs on Windows save it.
+    /// Parses and validates a configuration file in UTF-8, or in UTF-16 as some Windows editors save it.
     ///
     /// - Parameters:
-    ///   - bytes: The file, at most ``fileSizeLimit`` bytes.
-    ///   - file: Path of the file, for errors and for what is named relative to it.
-    ///   - surroundings: Gives access to included files, to environment variables and to texts in files.
-    ///   - host: The instances among which the configuration is to work.
-    ///   - shared: What the cluster adds to the file; nil for nothing.
-    ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid.
-    ///   - checkFile: Gives what is wrong with a file that the configuration names.
-    ///   - warn: Is called for each thing that should be corrected but does not keep the configuration from being used.
-    /// - Returns: A configuration that keeps every rule.
-    /// - Throws: Everything that is wrong with the file, not the first error alone.
+    ///   - bytes: The file's contents, at most ``fileSizeLimit`` bytes.
+    ///   - file: The file's path, for error messages and relative paths.
+    ///   - environment: Provides included files, environment variables and values stored in files.
+    ///   - host: The instances that share this host.
+    ///   - shared: The configuration that the cluster adds, if any.
+    ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
+    ///   - checkFile: Returns the problems with a referenced file.
+    ///   - warn: Called for each warning.
+    /// - Returns: The validated configuration.
+    /// - Throws: All errors in the file, not just the first.
     package static func load(
         bytes: [UInt8],
         file: String,

@@ -1,21 +1,21 @@
-/// A whole, validated configuration of one node.
+/// The complete, validated configuration of one node.
 ///
-/// The value is immutable: whoever holds one may rely on every rule of `apus.yaml` (ranges, references between sections,
-/// unique names) without checking again. It is made by ``Configuration/load(yaml:file:checkRegex:)`` only.
+/// Callers can rely on every rule of `apus.yaml` (ranges, references between sections, unique names) without checking
+/// again. Only ``Configuration/load(yaml:file:checkRegex:)`` creates one.
 package struct Configuration: Sendable, Equatable {
-    /// What this node is called, where it stands and how many event loops it runs.
+    /// The node's name, zone and thread count.
     package var node: NodeSettings
     /// How this node finds the others; nil for a single node, when the file has no `cluster` section.
     package var cluster: Cluster?
     /// Listeners in the file's order; empty only before a first rollout, and no two with one address (but for port 0).
     package var listeners: [Listener]
-    /// The file's pools in its order, then those that objects outside of it add.
+    /// The file's pools in order, followed by those from dynamic sources.
     package var pools: ChunkedList<Pool>
-    /// Where the layer 4 front probes this node; nil when the file has no `health` section.
+    /// The health endpoint for a layer 4 load balancer; nil without a `health` section.
     package var health: Health?
-    /// Where the admin API answers; nil when switched off with `admin: off`.
+    /// The admin API address; nil with `admin: off`.
     ///
-    /// Default `127.0.0.1:9901`: this host only, since without a token the API takes commands of everybody.
+    /// Default `127.0.0.1:9901`: local only, since without a token anyone can send commands.
     package var admin: Endpoint?
     /// Who may use the admin API.
     package var adminAccess = AdminAccess()
@@ -24,28 +24,28 @@ package struct Configuration: Sendable, Equatable {
     /// How a node shuts down.
     package var drain: Drain
     package var log: Log
-    /// Where certificates come from; nil, the default, where none are ordered.
+    /// ACME settings; nil, the default, if no certificates are ordered.
     package var certificates: Certificates?
-    /// How names of backends are looked up.
+    /// DNS settings for backend names.
     package var resolver = ResolverSettings()
-    /// Where spans of requests are sent; nil, the default, for nowhere.
+    /// Trace export settings; nil, the default, disables export.
     package var traces: Traces?
-    /// Whose containers add pools and routes; nil, the default, for nobody's.
+    /// The Docker engine whose containers add pools and routes; none by default.
     package var docker: DockerSource?
     /// The API server whose Ingresses add pools, routes and certificates; nil for none.
     package var kubernetes: KubernetesSource?
-    /// Tables that values of requests are looked up in, in the file's order; default none.
+    /// Lookup tables for request values, in file order; none by default.
     package var maps: [ValueMap] = []
-    /// Nil, the default, where the host takes nothing from rollouts.
+    /// Nil, the default, if the host does not take part in rollouts.
     package var rollouts: Rollouts?
 
-    /// The pools that the file names; only these may have files and URLs, or serve listeners of TCP and UDP.
+    /// The pools defined in the file; only these may reference files and URLs or serve TCP and UDP listeners.
     package var filePools: [Pool] { Array(pools.prefix { $0.origin == nil }) }
 
     package struct Health: Sendable, Equatable {
-        /// `FileDescriptorName=` of a socket unit, shared by the instances of a host: its answer is the host's.
+        /// The `FileDescriptorName=` of a socket unit shared by a host's instances, which reports the host's health.
         package var socket: String?
-        /// Where it listens otherwise; nil only with a ``socket``.
+        /// The address to bind otherwise; nil only if ``socket`` is set.
         package var address: Endpoint?
 
         /// A health endpoint: a socket of systemd, an address, or both.
@@ -58,59 +58,58 @@ package struct Configuration: Sendable, Equatable {
     package struct NodeSettings: Sendable, Equatable {
         /// Name of the node; nil means the host's name.
         package var name: String?
-        /// Name of the host, alike for all its instances; nil means the host's own name.
+        /// The host name shared by all instances; nil uses the system's host name.
         package var host: String?
-        /// Where the node stands, such as a rack or an availability zone; nil, the default, for nowhere in particular.
+        /// The node's rack or availability zone; none by default.
         ///
-        /// Backends of the same zone come first.
+        /// Backends in the same zone are preferred.
         package var zone: String?
         /// Event loops in the data plane, 1 to 256; nil (`auto`), the default, means one for each core the process may use.
         package var threads: Int?
-        /// Directory for what outlives the process, such as an operator's overrides: an absolute path.
+        /// The absolute path of the directory for persistent state, such as overrides.
         ///
-        /// Default `/var/lib/apus`, which systemd makes for the unit (`StateDirectory=`).
+        /// Default `/var/lib/apus`, which systemd creates (`StateDirectory=`).
         package var stateDirectory: String
-        /// Client connections at a time, 1 to 10,000,000; more are answered 503.
+        /// The maximum number of client connections, 1 to 10,000,000; further ones get 503.
         ///
-        /// nil (`auto`), the default: half as many as the process may open files, since each may need another one for its
-        /// backend.
+        /// Nil (`auto`), the default, is half the open file limit, since each may need a backend connection.
         package var maxConnections: Int?
-        /// Requests under way at a time, 1 to 10,000,000; one more is answered 503.
+        /// The maximum number of in-flight requests, 1 to 10,000,000; further ones get 503.
         ///
-        /// nil, the default, for no limit.
+        /// Unlimited by default.
         package var maxRequests: Int?
-        /// Bytes of memory, of which nine tenths may be in use before the node takes fewer connections; at least 16 MiB.
+        /// The memory limit in bytes, at least 16 MiB; above 90 % the node accepts fewer connections.
         ///
-        /// nil (`auto`), the default: what the machine has, or the process's control group.
+        /// Nil (`auto`), the default, uses the machine's memory or the cgroup limit.
         package var maxMemory: Int?
     }
 
-    /// The `drain` section: how long the steps of an orderly shutdown take.
+    /// The `drain` section: the timing of a graceful shutdown.
     package struct Drain: Sendable, Equatable {
-        /// How long the node goes on accepting after it became unready, so that the front notices; 0 to 24 h.
+        /// How long an unready node keeps accepting, so that the layer 4 load balancer notices; 0 to 24 h.
         ///
-        /// Default 5 s: two probes of a front that asks every 2 s, and a little.
+        /// Default 5 s: two probes at 2 s intervals, plus a margin.
         package var notice: Duration
-        /// How long exchanges in flight may take to end after that; 0 to 24 h.
+        /// How long in-flight exchanges may take after the notice period; 0 to 24 h.
         ///
-        /// Default 30 s: as long as a backend may take to answer.
+        /// Default 30 s, the same as the backend response timeout.
         package var deadline: Duration
     }
 
     package struct Log: Sendable, Equatable {
         /// Least severe level written: trace, debug, info, notice, warning, error or critical; default info.
         package var level: Level
-        /// Where access log lines go; default nowhere, since they cost a write a request.
+        /// The access log destination; off by default, since it costs one write per request.
         package var access: AccessDestination
-        /// What these lines look like; default JSON.
+        /// The access log format; JSON by default.
         package var accessFormat = AccessFormat.json
-        /// Whether URLs in these lines are without the values of parameters that are as good as a password; default true.
+        /// Whether secret query parameter values are redacted in the access log; true by default.
         package var redactsAccess = true
-        /// Where the node's own messages go besides standard error; default nowhere else.
+        /// A syslog destination for the node's log, in addition to standard error; none by default.
         package var syslog: Syslog?
-        /// The most bytes of a line of the access log and of a message for syslog, 1 KiB to 1 MiB.
+        /// The maximum size of an access log line or syslog message, 1 KiB to 1 MiB.
         ///
-        /// nil, the default, for what most readers take.
+        /// Nil, the default, uses a size that most receivers accept.
         package var messageMax: Int?
 
         /// A log level, by swift-log's names.
@@ -125,11 +124,10 @@ package struct Configuration: Sendable, Equatable {
             case syslog(Syslog)
         }
 
-        /// The form of a line of the access log.
         package enum AccessFormat: Sendable, Equatable {
-            /// An object with all that is known.
+            /// A JSON object with all available fields.
             case json
-            /// A text with values of the request and of its answer.
+            /// A template with request and response variables.
             case template(Template)
         }
     }
@@ -145,12 +143,10 @@ package enum Endpoint: Sendable, Hashable {
     case unix(String)
 }
 
-/// Where a configuration value stands in its file; line and column count from 1.
+/// The position of a value in a configuration file; line and column are 1-based.
 package struct SourceLocation: Sendable, Hashable {
-    /// Line, from 1.
     package var line: Int
-    /// Column, from 1.
     package var column: Int
-    /// Which of the files it is in: 0 for the first, others in the order in which they were included.
+    /// 0 for the main file; included files are numbered in order of inclusion.
     package var source = 0
 }

@@ -1,14 +1,14 @@
-/// One thing that is wrong with a configuration file: where it is, what it is and what to do about it.
+/// An error or warning in a configuration file, with its location and remedy.
 package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The file's name, as the caller gave it.
     package var file: String
-    /// Where the wrong value, or the wrong key, begins.
+    /// The start of the invalid key or value.
     package var location: SourceLocation
-    /// The value's place in the tree, such as `pools.api.backends[0].weight`; empty for the file as a whole.
+    /// The key path, such as `pools.api.backends[0].weight`; empty for the file as a whole.
     package var path: String
-    /// What is wrong and how to mend it; one line.
+    /// One line that states the problem and how to fix it.
     package var message: String
-    /// Whether the file can be used all the same.
+    /// Whether the configuration is still usable.
     package var isWarning = false
 
     /// `FILE:LINE:COLUMN: error: PATH: MESSAGE`, or with `warning`, in one line.
@@ -18,14 +18,14 @@ package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConve
     }
 }
 
-/// All that is wrong with a configuration file, in the file's order; never empty.
+/// All errors in a configuration, in file order; never empty.
 package struct ConfigurationErrors: Error, Sendable, Equatable, CustomStringConvertible {
     /// The errors by line, then column.
     ///
     /// Their number is limited by the size of the file.
     package var errors: [ConfigurationError]
 
-    /// Every error in a line of its own, without a final line break.
+    /// One error per line, without a trailing newline.
     package var description: String {
         errors.map(\.description).joined(separator: "\n")
     }

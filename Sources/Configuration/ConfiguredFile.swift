@@ -1,41 +1,41 @@
-/// A file that the configuration names, for the caller to read and check.
+/// A file referenced by the configuration, for the caller to read and validate.
 package enum ConfiguredFile: Sendable, Hashable {
-    /// A certificate, followed by those that lead to its authority.
+    /// A certificate followed by its intermediates.
     case certificate(String)
     /// The private key of a certificate.
     case key(String, certificate: String)
     case authorities(String)
-    /// Lists of the certificates that authorities, whose certificates another file has, have revoked.
+    /// A CRL file, and the file of the CAs that issued the CRLs.
     case revocations(String, authorities: String)
     /// Keys that nodes share, made by `apus keygen`.
     case sharedKeys(String)
     /// The keys that a cluster's packets are sealed with, made by `apus keygen`.
     case clusterKeys(String)
-    /// Tokens by which the admin API knows its operators.
+    /// Admin API tokens.
     case adminTokens(String)
-    /// The key of an account at an authority.
+    /// The key for ACME external account binding.
     case accountKey(String)
     case backends(String)
-    /// Addresses and networks that are refused.
+    /// Addresses and networks to reject.
     case addresses(String)
     /// Users and the hashes of their passwords.
     case users(String)
-    /// Keys by which tokens are signed.
+    /// The keys that verify JWTs.
     case tokenKeys(String)
-    /// A password hash in the configuration itself; whoever checks files of users knows which kinds of hashes there are.
+    /// An inline password hash; the caller that validates user files knows the supported hash formats.
     case passwordHash(String)
-    /// A certificate with its key that an object outside of the file has.
+    /// A certificate and key from a dynamic source.
     case suppliedCertificate(SuppliedCertificate)
-    /// Authorities and a certificate for backends that such an object has.
+    /// CAs and a client certificate for backend TLS, from a dynamic source.
     case suppliedTrust(SuppliedTrust)
     /// The file of an error page.
     case page(String)
-    /// A folder whose files are served.
+    /// A directory of static files.
     case folder(String)
     /// Entries of a map, and how their keys are compared.
     case map(String, ValueMap.Kind, ignoresCase: Bool)
 
-    /// Where it is; nil for what is in the configuration itself.
+    /// The file's path; nil for inline content.
     var path: String? {
         switch self {
         case .certificate(let path), .key(let path, _), .authorities(let path), .revocations(let path, _),
@@ -49,9 +49,9 @@ package enum ConfiguredFile: Sendable, Hashable {
 }
 
 package struct FileProblem: Sendable, Equatable {
-    /// What it is and how to mend it; one line.
+    /// One line that states the problem and how to fix it.
     package var message: String
-    /// Whether the file can be used all the same.
+    /// Whether the file is still usable.
     package var isWarning: Bool
 
     package init(_ message: String, isWarning: Bool = false) {

@@ -1,7 +1,7 @@
-// Every default in one place; each one's reason stands at its property.
+// All defaults. The reason for each is documented on its property.
 
 extension Configuration {
-    /// Where the admin API answers unless the file says otherwise: this host only, since it asks for no token.
+    /// The default admin API address; local only, since no token is required.
     package static let adminDefault = Endpoint.ip("127.0.0.1", port: 9901)
 }
 
@@ -23,7 +23,7 @@ extension Configuration.Cluster {
 }
 
 extension Configuration.Drain {
-    /// 5 s to be noticed, 30 s to finish.
+    /// A 5 s notice period, then 30 s to finish.
     package static let defaults = Self(notice: .seconds(5), deadline: .seconds(30))
 }
 
@@ -33,7 +33,7 @@ extension Configuration.Log {
 }
 
 extension Listener.Limits {
-    /// 32 KiB and 100 fields a head, bodies without limit.
+    /// 32 KiB and 100 headers per request; no body limit.
     package static let defaults = Self(headerSize: 32 << 10, headerFields: 100, bodySize: nil)
 }
 
@@ -62,12 +62,12 @@ extension Listener.Handshakes {
 }
 
 extension Pool.TLS {
-    /// Verified by the system's authorities.
+    /// Verifies the certificate against the system trust store.
     package static let defaults = Self(verifies: true, minimum: .version12)
 }
 
 extension Pool.Timeouts {
-    /// 2 s to connect, 30 s to answer, 60 s idle, 1 h in a tunnel.
+    /// 2 s to connect, 30 s to respond, 60 s idle, 1 h in a tunnel.
     package static let defaults = Self(connect: .seconds(2), response: .seconds(30), idle: .seconds(60))
 }
 
@@ -77,7 +77,7 @@ extension Pool.Queue {
 }
 
 extension Retries {
-    /// Only where no backend can have processed the request, or the method is idempotent; 4 attempts, 20 % of the traffic.
+    /// Retries only unprocessed or idempotent requests; 4 attempts and a 20 % budget.
     package static let defaults = Self(
         onConnectFailure: true,
         onReset: true,
@@ -96,7 +96,7 @@ extension Pool.SlowStart {
 }
 
 extension HealthCheck {
-    /// `GET /` every 5 s, 1 s for an answer of 200, down after 3 failures, up after 1 success.
+    /// `GET /` every 5 s, expecting 200 within 1 s; down after 3 failures, up after 1 success.
     package static let defaults = Self(
         kind: .http(Request()),
         interval: .seconds(5),

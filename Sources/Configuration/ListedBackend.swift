@@ -1,4 +1,4 @@
-/// A backend in a list that is kept elsewhere; what its entry leaves out is set where the pool names the list.
+/// An entry of an external backend list; unset values come from the pool entry that references the list.
 package struct ListedBackend: Sendable, Equatable {
     /// The address as written unless `name` says otherwise.
     package var name: String
@@ -9,13 +9,12 @@ package struct ListedBackend: Sendable, Equatable {
     package var backup: Int?
     package var addresses: Pool.AddressUse?
 
-    /// A backend with nothing but a name and an address.
     package init(name: String, address: Endpoint) {
         self.name = name
         self.address = address
     }
 
-    /// The complete backend, which takes what its entry leaves out from `template`.
+    /// Returns the complete backend, taking unset values from `template`.
     package func backend(_ template: Pool.Backend) -> Pool.Backend {
         Pool.Backend(
             name: name,
@@ -30,9 +29,9 @@ package struct ListedBackend: Sendable, Equatable {
 }
 
 extension Pool.Backend {
-    /// The highest number that `backup` takes.
+    /// The maximum value of `backup`.
     package static let backupMax = 16
 
-    /// The defaults of a list's backends; name and address mean nothing.
+    /// Defaults for a list's backends; the name and address are placeholders.
     package static let template = Self(name: "", address: .unix(""), weight: 1, maxConnections: nil)
 }

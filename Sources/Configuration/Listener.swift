@@ -1,112 +1,111 @@
-/// An entry of `listeners`: an address and what happens to what arrives there.
+/// An entry of `listeners`: an address and how its traffic is handled.
 package struct Listener: Sendable, Equatable {
-    /// The key in the file.
+    /// The listener's key in `listeners`.
     package var name: String
     /// `FileDescriptorName=` of a socket unit; its sockets win over ``address`` when systemd passed them.
     package var socket: String?
-    /// Where it listens: `.ip` or `.unix`; nil only for a listener with a ``socket``.
+    /// An `.ip` or `.unix` address; nil only for a listener with a ``socket``.
     package var address: Endpoint?
     /// Routes in the file's order; `pool:` on the listener is one route that matches everything.
     package var routes: [Route]
-    /// The routes that objects outside of the file add; empty without any, else all groups.
+    /// The routes from dynamic sources: all groups, or empty if there are no such routes.
     package var added: [RouteGroup] = []
-    /// What one client may send.
     package var limits: Limits
-    /// How long a client may take.
     package var timeouts: Timeouts
     /// The only peers that may connect; empty, the default, for all.
     package var acceptFrom: [AddressRange] = []
-    /// Load balancers in front whose connections all begin with a PROXY header; those of other peers must not have one.
+    /// Load balancers that must send a PROXY header; other peers must not send one.
     package var acceptProxy: [AddressRange] = []
-    /// Proxies whose `X-Forwarded-*` and `Forwarded` fields are believed.
+    /// Proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted.
     package var trustedProxies: [AddressRange] = []
-    /// Further header fields that are believed from these proxies; not by default, as many proxies pass on those that clients
-    /// send.
+    /// Additional headers accepted from trusted proxies; none by default, since many proxies forward the client's
+    /// values.
     package var trustedFields: [TrustedField] = []
-    /// The node's name in the Via field of requests; nil, the default, for none: backends such as nginx do not compress for
-    /// requests that have one.
+    /// The node's name in the Via request header.
+    ///
+    /// None by default, because backends such as nginx do not compress responses to requests with Via.
     package var via: String?
-    /// How clients speak TLS; nil, the default, when they do not.
+    /// TLS settings; nil, the default, for plaintext.
     package var tls: TLS?
-    /// Whether clients may speak HTTP/2: with TLS when ALPN agrees on it, without TLS when they begin with its preface.
+    /// Whether HTTP/2 is enabled, negotiated by ALPN or with prior knowledge on plaintext.
     ///
     /// Default true.
     package var http2 = true
-    /// Whether clients may speak HTTP/3, on the same port of UDP; default false.
+    /// Whether HTTP/3 is enabled on the same UDP port; default false.
     package var http3 = false
-    /// How many requests are let through; nil, the default, for all.
+    /// Unlimited by default.
     package var rateLimit: RateLimit?
-    /// What one client may have open at a time; nil, the default, for no limit.
+    /// The per-client concurrency limit; unlimited by default.
     package var clientLimit: ClientLimit?
-    /// `ban`: who is refused for what they did, or since a list has them.
+    /// `ban`: ban rules and blocklists.
     package var bans: [BanRule] = []
-    /// Client connections at a time, 1 to 10,000,000; more wait in the kernel's queue.
+    /// The maximum number of client connections, 1 to 10,000,000; further ones wait in the accept queue.
     ///
-    /// nil, the default: the node's limit is enough where one listener need not leave room for another.
+    /// Nil by default: the node's limit suffices unless listeners compete.
     package var maxConnections: Int?
-    /// Requests under way at a time, 1 to 10,000,000; one more is answered 503.
+    /// The maximum number of in-flight requests, 1 to 10,000,000; further ones get 503.
     ///
-    /// nil, the default, for no limit.
+    /// Unlimited by default.
     package var maxRequests: Int?
-    /// Protocols that clients may change to, in lower case; empty (`off`) for none.
+    /// The allowed `Upgrade` protocols, in lowercase; empty (`off`) for none.
     ///
-    /// Default `websocket`: applications that use it expect it to work, and a backend without it answers as to any other request.
+    /// Default `websocket`: applications expect it to work, and other backends just ignore the upgrade.
     package var upgrades = ["websocket"]
-    /// What pages of other origins may do where no route says it, also to learn that there is none; nil where backends handle that.
+    /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
     package var crossOrigin: Route.CrossOrigin?
-    /// How answers are changed, unless a route says otherwise.
+    /// The defaults for the listener's routes.
     package var answers = Answers()
-    /// Where connections go on a listener with `protocol: tcp`, in the file's order; nil on all others, which have ``routes``.
+    /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
     package var streams: [StreamRoute]?
     /// Limits on the sessions of a listener with `protocol: udp`; nil on all others.
     package var sessions: Sessions?
-    /// Which requests are sampled for traces; nil where requests have no spans, as without a section `traces`.
+    /// The trace sampling settings; nil if tracing is off.
     package var sample: Traces.Sample?
-    /// Whether the listener answers the HTTP challenges of certificate authorities, before any route.
+    /// Whether the listener serves ACME HTTP-01 challenges ahead of its routes.
     ///
-    /// True for plain http listeners if the file has a section `certificates`.
+    /// True for plaintext HTTP listeners if the file has a `certificates` section.
     package var answersAuthorities = false
-    /// What it says for all its routes, also for those that objects outside of the file add.
+    /// The access settings inherited by all routes, including dynamic ones.
     var access = AccessKeys()
 
-    /// An element of `trusted_fields`.
+    /// An entry of `trusted_headers`.
     package enum TrustedField: String, Sendable, CaseIterable {
         case port = "x-forwarded-port"
         case prefix = "x-forwarded-prefix"
         case realIP = "x-real-ip"
     }
 
-    /// Limits on a request, each with the answer it leads to.
+    /// Limits on client requests.
     package struct Limits: Sendable, Equatable {
-        /// Bytes of a request's head, request line and final empty line included; more is answered 431.
+        /// The maximum size of a request head in bytes, including the request line and blank line; larger ones get 431.
         ///
-        /// Default 32 KiB: what nginx takes with its default four large buffers.
+        /// Default 32 KiB, like nginx's four large header buffers.
         package var headerSize: Int
-        /// Fields in a request's head; more is answered 431.
+        /// The maximum number of request headers; more get 431.
         ///
-        /// Default 100, as Envoy and Apache.
+        /// Default 100, as in Envoy and Apache.
         package var headerFields: Int
-        /// Bytes of a request's body; more is answered 413.
+        /// The maximum request body size in bytes; larger bodies get 413.
         ///
-        /// nil (`unlimited`), the default: bodies are streamed and cost the node no memory.
+        /// Nil (`unlimited`) by default, since bodies are streamed.
         package var bodySize: Int?
-        /// Requests at a time on one connection of HTTP/2, 1 to 10,000.
+        /// The maximum number of concurrent streams per HTTP/2 connection, 1 to 10,000.
         ///
-        /// Default 128, as nginx.
+        /// Default 128, as in nginx.
         package var concurrentStreams = 128
-        /// The lowest average rate, in bytes a second, at which a client must send a body and read an answer.
+        /// The minimum average rate, in bytes per second, at which a client must send a body and read a response.
         ///
-        /// Default 0, any rate: some programs send what they have when they have it.
+        /// Default 0 (none), since some clients stream data as they produce it.
         package var minRate = 0
     }
 
-    /// How long a client may keep the node waiting.
+    /// Client timeouts.
     package struct Timeouts: Sendable, Equatable {
-        /// From a request's first byte to the end of its head; answered 408.
+        /// The time from a request's first byte to the end of its head, after which it gets 408.
         ///
         /// Default 10 s.
         package var head: Duration
-        /// Between two reads of a request's body; answered 408.
+        /// The time between two reads of a request body, after which it gets 408.
         ///
         /// Default 30 s.
         package var body: Duration

@@ -1,37 +1,37 @@
 extension Route {
-    /// The `openid` of a route or a listener: people sign in at a provider of OpenID Connect.
+    /// The `openid` settings of a route or listener: login with an OpenID Connect provider.
     package struct OpenID: Sendable, Equatable {
         package var client: Client
-        /// `allow`: who meets one of them may enter; empty, the default, for all who can sign in.
+        /// `allow`: a user must match one of these rules; empty, the default, allows every authenticated user.
         package var allowed: [Allowed] = []
-        /// The claim that has a person's groups.
+        /// The claim that lists a user's groups.
         package var groupsClaim = "groups"
-        /// Header fields for the backend, each with the claim whose value it gets.
+        /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine] = []
-        /// The `jwt` beside it, by which programs get in; nil for none.
+        /// The accompanying `jwt` settings for API clients, if any.
         package var tokens: Tokens?
 
-        /// What Apus is to a provider; routes with the same one share their sessions.
+        /// An OIDC client registration; routes with the same client share sessions.
         package struct Client: Sendable, Hashable {
             package var issuer: String
             package var id: String
             /// Never logged; nil for a public client.
             package var secret: String?
-            /// PEM file of the authorities that sign the provider's certificate; nil for the system's.
+            /// The PEM file of CAs that verify the provider's certificate; nil uses the system trust store.
             package var authorities: String?
             package var scopes = ["openid", "email", "profile"]
-            /// Below it are `callback` and `sign_out`.
+            /// The path prefix of the `callback` and `sign_out` endpoints.
             package var path = "/oauth2"
-            /// `session`: after how long people sign in again at the latest.
+            /// `session`: the maximum time before a user must log in again.
             package var lifetime = Duration.seconds(12 * 3_600)
-            /// `signed_out`: where the provider sends people who have signed out; nil for its own page.
+            /// `post_logout_url`: where the provider redirects after logout; nil for its own page.
             package var signedOut: String?
         }
 
-        /// Conditions that must all hold; each has values of which one will do, and is empty where it is not given.
+        /// Conditions that must all hold; each matches any of its values, and is ignored if empty.
         package struct Allowed: Sendable, Equatable {
             package var groups: [String] = []
-            /// Of verified email addresses, in lower case.
+            /// Lowercase domains of verified email addresses.
             package var domains: [String] = []
             package var emails: [String] = []
             package var claims: [String: [String]] = [:]
@@ -42,7 +42,7 @@ extension Route {
 }
 
 extension Listener {
-    /// Whether people sign in here; the listener's own `openid` counts for routes that are added later.
+    /// Whether any route uses OIDC, or the listener sets it for routes added later.
     package var hasOpenID: Bool { access.isOpenID || routes.contains { $0.openID != nil } }
 }
 

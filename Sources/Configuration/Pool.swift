@@ -4,18 +4,17 @@ package import Base
 @dynamicMemberLookup
 @usableFromInline
 package struct Pool: Sendable, Equatable {
-    /// The key in the file.
+    /// The pool's key in `pools`.
     package var name: String
-    /// Backends in the file's order, names unique; empty only where ``sources`` has all of them.
+    /// The uniquely named backends in file order; empty only if all come from ``sources``.
     ///
-    /// As read from the file, one that is named by host stands for all its addresses. The data plane is given pools in which
-    /// each stands for one.
+    /// After parsing, a host name entry stands for all its addresses; the data plane gets one backend per address.
     package var backends: [Backend] = []
-    /// What it comes from, such as `container shop-web-1`; nil for the file.
+    /// The object that defines the pool, such as `container shop-web-1`; nil for a static pool.
     package var origin: String?
-    /// Lists of backends that are kept elsewhere and change by themselves.
+    /// External backend lists that change at run time.
     package var sources: [BackendSource] = []
-    /// All else; a pool shows these as properties of its own.
+    /// All other settings, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.defaults
 
@@ -32,9 +31,9 @@ package struct Pool: Sendable, Equatable {
     package struct Options: Sendable, Equatable {
         static let defaults = CopyOnWrite(Self())
 
-        /// How a backend is chosen.
+        /// The load balancing algorithm.
         ///
-        /// Default `round_robin`, as nginx, HAProxy and Envoy: whoever knows one of them knows what to expect.
+        /// Default `round_robin`, as in nginx, HAProxy and Envoy.
         package var algorithm = Algorithm.roundRobin
         /// What `consistent_hash` and `maglev` hash; default `client_ip`, which every request has.
         package var hashKey = HashKey.clientIP
@@ -48,7 +47,6 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 32: nginx's documented start; enough for some thousand requests a second at 10 ms each.
         package var keepalive = 32
-        /// How long backends may take.
         package var timeouts = Timeouts.defaults
         /// Requests that wait while every usable backend is at `max_connections`.
         package var queue = Queue.defaults
@@ -56,50 +54,47 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default false: one dead pool of many must not take the others' traffic away.
         package var critical = false
-        /// How a backend that comes (back) up takes on its share; nil, the default, for at once.
+        /// The ramp-up for a backend that comes up; nil, the default, gives it its full share at once.
         ///
-        /// Off by default: most backends are warm when they report that they are healthy, and the others carry what a ramp holds
-        /// back.
+        /// Most backends are warm once healthy, and a ramp shifts load to the others.
         package var slowStart: SlowStart?
-        /// Per cent of the pool that may be down before all of it is used again, 0 to 100; nil (`off`), the default, for never.
+        /// The percentage of backends that may be down before all are used again, 0 to 100.
         ///
-        /// Off by default: when every backend is unhealthy, a client is better served by an honest 503.
+        /// Nil (`off`) by default: if every backend is unhealthy, a 503 serves the client better.
         package var panicThreshold: Int?
-        /// What keeps a client at its backend; nil, the default, for nothing.
+        /// Sticky session settings; off by default.
         @Boxed package var sticky: Sticky?
-        /// The version of the PROXY protocol that tells backends the clients' addresses; nil, the default, for none.
+        /// The PROXY protocol version sent to backends; none by default.
         package var sendProxy: SendProxy?
-        /// How its backends speak TLS; nil, the default, when they do not.
+        /// Backend TLS settings; nil, the default, for plaintext.
         @Boxed package var tls: TLS?
-        /// Whether its backends speak HTTP/2 (`protocol: h2`): agreed on by ALPN with TLS, by prior knowledge without.
+        /// Whether backends use HTTP/2 (`protocol: h2`), by ALPN with TLS and by prior knowledge without.
         ///
         /// Default false.
         package var isHTTP2 = false
-        /// Exchanges at a time on one connection of HTTP/2, 1 to 10,000; backends may ask for fewer.
+        /// The maximum number of streams per HTTP/2 connection, 1 to 10,000; backends may set a lower limit.
         ///
-        /// Default 100: what RFC 9113 section 6.5.2 wants of every server.
+        /// Default 100, the minimum recommended by RFC 9113 section 6.5.2.
         package var concurrentStreams = 100
-        /// When requests go to another backend; nil, the default, for ``Retries/defaults`` without a budget.
+        /// The retry policy; nil, the default, uses ``Retries/defaults`` without a budget.
         @Boxed package var retries: Retries?
-        /// Exchanges in flight at a time with all of its backends together, 1 to 1,000,000; nil, the default, for no limit.
+        /// The maximum number of in-flight exchanges across all backends, 1 to 1,000,000; unlimited by default.
         package var maxConnections: Int?
-        /// Whether a request is given up at its backend when its client ends its side of the connection.
+        /// Whether the backend request is aborted when the client half-closes.
         ///
-        /// Default false: such a client may only have finished sending, and still wait for the answer.
+        /// Default false, since the client may still be waiting for the response.
         package var abortsOnClose = false
-        /// Whether a request's body is buffered before a backend gets the request, as far as there is room for it.
+        /// Whether a request body is buffered, as far as space allows, before it is forwarded.
         ///
-        /// Default false: a body is passed on as it comes.
+        /// Default false: bodies are streamed.
         package var buffersRequests = false
-        /// What becomes of connections of listeners with `protocol: tcp` when checks find their backend down.
+        /// What happens to proxied TCP connections when their backend fails its health checks.
         ///
-        /// Default `keep`, as HAProxy and Envoy: a check that fails says nothing of a session that works, and whoever is closed
-        /// loses its state.
+        /// Default `keep`, as in HAProxy and Envoy: the connection may still work, and closing it loses its state.
         package var onDown = OnDown.keep
-        /// How long such connections may stay at a backend that an operator drains, counted from the decision; nil, the default,
-        /// for as long as they last.
+        /// How long TCP connections may stay open after an operator drains their backend.
         ///
-        /// Without it a drain breaks nothing, and may never end.
+        /// Nil, the default, breaks no connection, but the drain may never end.
         package var drainDeadline: Duration?
     }
 
@@ -108,12 +103,12 @@ package struct Pool: Sendable, Equatable {
         case v1, v2
     }
 
-    /// What becomes of connections whose backend goes down.
+    /// The action for open connections when their backend goes down.
     package enum OnDown: String, Sendable, CaseIterable {
         case keep, close
     }
 
-    /// How a backend is chosen.
+    /// A load balancing algorithm.
     package enum Algorithm: String, Sendable, CaseIterable {
         case roundRobin = "round_robin"
         case leastConnections = "least_connections"
@@ -126,91 +121,90 @@ package struct Pool: Sendable, Equatable {
     /// What `consistent_hash` and `maglev` hash; a request without it is hashed by client address.
     package enum HashKey: Sendable, Equatable {
         case clientIP
-        /// A header field's value (lower-case name).
+        /// The value of a header, whose name is lowercase.
         case header(String)
         case cookie(String)
         /// The path without the query.
         case path
-        /// A text with values of the request; see ``Template``.
+        /// A ``Template`` with request variables.
         case template(String)
     }
 
     package struct Backend: Sendable, Equatable {
-        /// Unique in its pool; the address as written unless `name` says otherwise.
+        /// Unique within the pool; defaults to the address as written.
         package var name: String
         package var address: Endpoint
         /// Share of the pool's work relative to the others, 0 to 256; 0 takes none.
         ///
         /// Default 1.
         package var weight: Int
-        /// Exchanges in flight at a time, at most, 1 to 1,000,000; nil, the default, for no limit.
+        /// The maximum number of in-flight exchanges, 1 to 1,000,000; unlimited by default.
         package var maxConnections: Int?
-        /// Its zone, by the names of `node.zone`; nil, the default, for none in particular.
+        /// The backend's zone, compared with `node.zone`; none by default.
         package var zone: String?
-        /// When it is used: 0, the default, always; from 1 on only while no backend with a lower number is usable.
+        /// The backup level: 0, the default, is primary; a higher level is used only while no lower one is usable.
         package var backup = 0
-        /// Which addresses of a host name it stands for.
+        /// Which addresses of a host name are used.
         ///
         /// Default `all`.
         package var addresses = AddressUse.all
-        /// The name of its entry in the configuration, where that stands for several addresses; nil for one that is an entry by
-        /// itself.
+        /// The name of the configuration entry that expanded to this backend; nil if it is an entry itself.
         package var entry: String?
-        /// The addresses that its host name has now, in the order in which connections try them; empty for an address.
+        /// The host name's current addresses in connection order; empty for a literal address.
         package var resolved: [Endpoint] = []
     }
 
-    /// Which addresses of a host name take work.
+    /// Which addresses of a host name receive traffic.
     package enum AddressUse: String, Sendable, CaseIterable {
         /// One at a time, and the next when it fails.
         case one
-        /// All of one family, each as a backend of its own.
+        /// All addresses of one family, each as a separate backend.
         case all
     }
 
-    /// A list of backends that is not in the configuration itself.
+    /// An external list of backends.
     package struct BackendSource: Sendable, Equatable {
         package var kind: Kind
-        /// What the backends of the list have unless it says otherwise; name and address mean nothing.
+        /// Defaults for the list's backends; the name and address are placeholders.
         package var template: Backend
 
         package enum Kind: Sendable, Equatable {
-            /// In the SRV records of this name.
+            /// The SRV records of this name.
             case services(String)
             case file(String)
             indirect case url(RemoteList)
-            /// The source of the pool keeps it up to date, by this name.
+            /// A named list maintained by the pool's dynamic source.
             case supplied(String)
         }
     }
 
     /// The ramp of a backend that comes (back) up.
     package struct SlowStart: Sendable, Equatable {
-        /// From a tenth of its share to the whole, 1 s to 1 h.
+        /// The time to ramp from 10 % to the full share, 1 s to 1 h.
         ///
-        /// Default 30 s: caches and just-in-time compilers are warm by then.
+        /// Default 30 s: caches and JIT compilers are warm by then.
         package var window: Duration
     }
 
-    /// How long a backend may take.
+    /// Backend timeouts.
     package struct Timeouts: Sendable, Equatable {
         /// To establish a connection; default 2 s.
         package var connect: Duration
         /// From the end of the request to the head of the final response; default 30 s.
         package var response: Duration
-        /// Silence in the middle of an exchange; default 60 s.
+        /// The maximum inactivity during an exchange; default 60 s.
         package var idle: Duration
-        /// How long a connection is kept without an exchange; nil, the default, for as long as ``idle`` says.
+        /// How long an idle connection stays pooled; nil, the default, uses ``idle``.
         package var keepalive: Duration?
-        /// Silence on a connection that has changed its protocol, such as a WebSocket's.
+        /// The maximum inactivity on an upgraded connection, such as a WebSocket.
         ///
-        /// Default 1 h, as in HAProxy's manual: many applications send nothing for minutes, and must not be disconnected for it.
+        /// Default 1 h, as in HAProxy's manual: many applications send nothing for minutes.
         package var tunnel = Duration.seconds(3_600)
     }
 
-    /// The wait for a backend with room.
+    /// The queue of requests waiting for backend capacity.
     package struct Queue: Sendable, Equatable {
-        /// Requests that may wait on this node; one more is answered 503.
+        /// The maximum number of queued requests on this node; further ones get 503.
         ///
         /// Default 1,024.
         package var limit: Int
@@ -222,25 +216,24 @@ package struct Pool: Sendable, Equatable {
 }
 
 extension Pool {
-    /// Whether nothing but the backends differs.
+    /// Whether the pools are equal apart from their backends.
     package func isSame(as other: Pool) -> Bool {
         self.options == other.options && self.name == other.name && self.origin == other.origin
     }
 }
 
-/// The `health_check` of a pool; fields mean what Envoy's of the same name mean.
+/// The `health_check` of a pool; settings mean the same as in Envoy.
 package struct HealthCheck: Sendable, Equatable {
-    /// What is asked of a backend.
     package var kind: Kind
-    /// The port that is asked, on the backend's host; nil, the default, for the backend's own.
+    /// The port to check; nil, the default, uses the backend's port.
     ///
-    /// What listens there is another server than the backend: it is asked without the pool's TLS and PROXY header.
+    /// A different port is treated as a separate server and checked without the pool's TLS and PROXY header.
     package var port: Int?
     /// Between two checks of one backend; jittered by 10 %.
     ///
     /// Default 5 s.
     package var interval: Duration
-    /// For one check, connecting included.
+    /// The timeout of one check, including connecting.
     ///
     /// Default 1 s.
     package var timeout: Duration
@@ -253,21 +246,21 @@ package struct HealthCheck: Sendable, Equatable {
     /// Default 3.
     package var unhealthyThreshold: Int
 
-    /// What is asked of a backend.
+    /// The type of probe.
     package enum Kind: Sendable, Equatable {
-        /// A connection that opens is a success.
+        /// Passes if a connection can be opened.
         case tcp
-        /// A connection is a success when `expect` comes back over it, after `send` was sent if there is any.
+        /// Sends `send`, if not empty, over TCP and passes if `expect` comes back.
         case text(send: [UInt8], expect: [UInt8])
-        /// A datagram is sent; an answer is a success when it contains the bytes of `expect`, which may be empty for any answer.
+        /// Sends a datagram and passes if the response contains `expect`; empty accepts any response.
         case udp(send: [UInt8], expect: [UInt8])
-        /// A request over HTTP; success when the answer is as it says.
+        /// Sends an HTTP request and passes if the response meets its expectations.
         case http(Request)
         /// `grpc.health.v1.Health/Check`; success when the service, or with an empty name the whole backend, is serving.
         case grpc(service: String)
     }
 
-    /// What a check of type `http` asks, and what a healthy backend answers.
+    /// The request of an `http` check and the expected response.
     package struct Request: Sendable, Equatable {
         /// The method: any token except CONNECT.
         ///
@@ -277,13 +270,13 @@ package struct HealthCheck: Sendable, Equatable {
         package var path = "/"
         /// The value of `Host`; nil, the default, for the backend's address.
         package var host: String?
-        /// More header fields; one named User-Agent takes the place of the node's.
+        /// Additional headers; a User-Agent replaces the default one.
         package var headers: [Route.HeaderLine] = []
         /// Statuses of a healthy backend.
         ///
         /// Default 200.
         package var expectedStatuses = [200...200]
-        /// What has to be in the body's first 64 KiB; nil, the default, for any body.
+        /// Content required in the first 64 KiB of the body; nil, the default, accepts any body.
         package var expected: Content?
 
         package init(path: String = "/", host: String? = nil, expectedStatuses: [ClosedRange<Int>] = [200...200]) {
@@ -293,25 +286,25 @@ package struct HealthCheck: Sendable, Equatable {
         }
     }
 
-    /// Something that a body may have in it.
+    /// Content to search for in a response body.
     package enum Content: Sendable, Equatable {
         case bytes([UInt8])
-        /// What a PCRE2 expression matches.
+        /// A PCRE2 regex.
         case regex(String)
     }
 }
 
-/// The `passive_health` of a pool: ejection by what live traffic shows.
+/// The `passive_health` of a pool: outlier ejection based on live traffic.
 package struct PassiveHealth: Sendable, Equatable {
-    /// Consecutive failures that eject a backend: connections that fail or break, late answers, and those of ``statuses``.
+    /// The number of consecutive connection errors, timeouts or ``statuses`` that ejects a backend.
     ///
-    /// Default 5, as Envoy.
+    /// Default 5, as in Envoy.
     package var consecutiveFailures: Int
-    /// Statuses of answers that are failures, 500 to 599; empty (`off`) for none.
+    /// The statuses that count as failures, 500 to 599; empty (`off`) for none.
     ///
-    /// Default 502, 503 and 504: these say that a backend cannot work. A 500 says that one page is broken.
+    /// Default 502, 503 and 504, which indicate a broken backend, whereas 500 indicates one broken page.
     package var statuses: [ClosedRange<Int>]
-    /// The period in which late answers and those of ``statuses`` count only once for each client and path.
+    /// The period in which timeouts and ``statuses`` count only once per client and path.
     ///
     /// Default 1 min: a user who reloads a broken page must not eject its backend.
     package var window: Duration
@@ -323,9 +316,8 @@ package struct PassiveHealth: Sendable, Equatable {
     ///
     /// Default 5 min.
     package var maxEjection: Duration
-    /// Share of a pool's backends that may be ejected at a time, in per cent, 0 to 100; one may always be, unless it is
-    /// 0 or the pool's only one.
+    /// The maximum percentage of backends ejected at once, 0 to 100.
     ///
-    /// Default 50.
+    /// One backend can always be ejected, unless this is 0 or it is the only one. Default 50.
     package var maxEjectedPercent: Int
 }

@@ -1,21 +1,21 @@
-/// The `rate_limit` of a listener or of a route: a token bucket for each key; a request that finds it empty is answered 429.
+/// The `rate_limit` of a listener or route: one token bucket per key, with 429 when it is empty.
 ///
-/// Listeners with `protocol: tcp` count new connections, those with `protocol: udp` new sessions.
+/// TCP listeners count new connections, and UDP listeners new sessions.
 ///
-/// The nodes of a cluster tell one another what they let through, so that the limit is the cluster's, approximately.
+/// Nodes share their counts, so the limit applies approximately across the cluster.
 package struct RateLimit: Sendable, Equatable {
-    /// Requests, `connections` or `sessions` that get through in each ``period`` in the long run, 1 to 1,000,000.
+    /// The sustained number of requests, `connections` or `sessions` per ``period``, 1 to 1,000,000.
     package var requests: Int
     /// `per`, 1 s to 24 h.
     ///
     /// Default 1 s.
     package var period: Duration
-    /// Requests that get through at once after a pause, 1 to 1,000,000.
+    /// The bucket size, 1 to 1,000,000.
     ///
-    /// Default: as many as in a ``period``.
+    /// Defaults to ``requests``.
     package var burst: Int
-    /// The value of a request that chooses its bucket; nil, the default, for one bucket of all requests.
+    /// The key that selects a bucket; nil, the default, uses one bucket for all requests.
     package var key: Pool.HashKey?
-    /// Clients that have no limit, such as the checks of a layer 4 front.
+    /// Exempt clients, such as the health checks of a layer 4 load balancer.
     package var except: [AddressRange] = []
 }

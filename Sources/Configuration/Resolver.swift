@@ -1,11 +1,11 @@
 extension Configuration {
-    /// The `resolver` section: how names of backends are looked up.
+    /// The `resolver` section: DNS settings for backend names.
     package struct ResolverSettings: Sendable, Equatable {
         /// Name servers, each an IP address and a port; empty, the default, for those of `/etc/resolv.conf`.
         package var servers: [Endpoint] = []
-        /// The shortest and the longest time between two look-ups of a name; in between, its records' time to live decides.
+        /// The range to which record TTLs are clamped.
         ///
-        /// Default 1 s to 10 s: Consul gives its records no time to live at all, and Docker gives them 10 minutes.
+        /// Default 1 s to 10 s: Consul uses a TTL of 0, and Docker 10 minutes.
         package var interval: ClosedRange<Duration> = .seconds(1)...(.seconds(10))
         /// How long the last list of backends stays in use without a new one.
         package var hold = Hold()
@@ -16,7 +16,7 @@ extension Configuration {
 
         package init() {}
 
-        /// How long a list of backends stays in use when look-ups no longer give one, by the reason.
+        /// How long stale backends stay in use, by type of lookup failure.
         package struct Hold: Sendable, Equatable {
             /// While name servers answer that the name has no records.
             ///

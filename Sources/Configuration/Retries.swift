@@ -1,39 +1,38 @@
-/// The `retries` of a pool or of a route: what makes a request go to another backend, and how often.
+/// The `retries` of a pool or route: when and how often a request is retried on another backend.
 ///
-/// A pool and a route without it do what ``defaults`` say, without a budget.
+/// Without it, ``defaults`` apply with no budget.
 package struct Retries: Sendable, Equatable {
-    /// `connect_failure`: no connection came about, so that no backend saw the request.
+    /// `connect_failure`: the connection failed, so no backend saw the request.
     package var onConnectFailure: Bool
-    /// `reset`: the connection ended before anything of an answer came.
+    /// `reset`: the connection closed before the first response byte.
     package var onReset: Bool
-    /// Statuses of answers that another backend may do better than, 400 to 599, ascending.
+    /// The response statuses to retry, 400 to 599, in ascending order.
     package var statuses: [Int]
     /// Attempts for one request, the first included, 1 to 5.
     ///
     /// Default 4.
     package var attempts: Int
-    /// How long an attempt may take to begin its answer if another one may follow; nil, the default, for no such timeout.
+    /// The time allowed for a response to begin if another attempt may follow; none by default.
     package var perTryTimeout: Duration?
-    /// `hedge`: whether an attempt that exceeds ``perTryTimeout`` goes on beside the next one, so that the first answer
-    /// serves; two at a time at most.
+    /// `hedge`: whether an attempt that exceeds ``perTryTimeout`` races the next one, with at most two in flight.
     ///
-    /// Default false: it costs backends work that nobody wants.
+    /// Default false, since it wastes backend work.
     package var hedges = false
-    /// How long a request that no backend has seen waits for one to come back when none can be reached; 0 for not at all.
+    /// How long an unsent request waits for a backend to recover if none is reachable; 0 does not wait.
     ///
-    /// Default 3 s, in which most programs restart.
+    /// Default 3 s, enough for most programs to restart.
     package var wait = Duration.seconds(3)
     /// Whether requests whose method is not idempotent, such as POST, may reach a second backend.
     ///
     /// Default false: an order must not be placed twice.
     package var includesNonIdempotent: Bool
-    /// Per cent of the pool's requests that may reach a second backend, 0 to 100; nil (`off`) for all.
+    /// The percentage of the pool's requests that may be retried, 0 to 100; nil (`off`) for no budget.
     ///
-    /// Default 20, as Envoy, Finagle and Linkerd: a pool that fails must not get several times its load for it. A few retries a
-    /// second are always allowed. Only the pool's budget counts, for its routes too.
+    /// Default 20, as in Envoy, Finagle and Linkerd, so that retries do not multiply a failing pool's load. A few
+    /// retries per second are always allowed. Routes use their pool's budget.
     package var budget: Int?
-    /// Requests under way that have reached a second backend, at most; nil, the default, for no limit.
+    /// The maximum number of retried requests in flight; unlimited by default.
     ///
-    /// Only the pool's limit counts, for its routes too.
+    /// Routes use their pool's limit.
     package var limit: Int?
 }

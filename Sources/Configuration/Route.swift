@@ -1,15 +1,15 @@
 package import Base
 
-/// One entry of a listener's `routes`: a condition on a request, and what becomes of those that match.
+/// An entry of a listener's `routes`: match conditions and the action for matching requests.
 @dynamicMemberLookup
 @usableFromInline
 package struct Route: Sendable, Equatable {
     /// All conditions must hold; a route without conditions matches everything.
     package var match: Match
     package var target: Target
-    /// What its limits are counted by, the same on all nodes; nil for its place among the listener's routes.
+    /// The cluster-wide name that the route's limits are counted under; nil uses the route's index.
     package var countedAs: String?
-    /// All else; a route shows these as properties of its own.
+    /// All other settings, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.none
 
@@ -21,44 +21,42 @@ package struct Route: Sendable, Equatable {
         _modify { yield &options.value[keyPath: path] }
     }
 
-    /// What a route does besides matching and leading somewhere.
+    /// A route's settings besides its match and target.
     @usableFromInline
     package struct Options: Sendable, Equatable {
         static let none = CopyOnWrite(Self())
 
-        /// A folder in which a file is looked for first; nil for none.
+        /// Static files to try before the target, if any.
         @Boxed package var files: Files?
-        /// What the backend sees in place of path and host.
+        /// Rewrites of the path and host sent to the backend.
         package var rewrite = Rewrite()
-        /// Changes of the fields that the backend sees.
         package var requestHeaders = HeaderChanges()
-        /// Changes of the fields that the client sees.
         package var responseHeaders = HeaderChanges()
         /// Whether and how requests are copied to another pool; nil for no copies.
         @Boxed package var mirror: Mirror?
-        /// Replace the timeouts of the pool and of the listener.
+        /// Overrides the pool's and listener's timeouts.
         package var timeouts = Timeouts()
-        /// Replace the listener's limits.
+        /// Overrides the listener's limits.
         package var limits = Limits()
-        /// Replace the pool's retries; nil keeps those.
+        /// Overrides the pool's retry policy.
         @Boxed package var retries: Retries?
         /// Applies in addition to the listener's rate limit.
         @Boxed package var rateLimit: RateLimit?
-        /// Applies in addition to the listener's.
+        /// Applies in addition to the listener's client limit.
         @Boxed package var clientLimit: ClientLimit?
-        /// Count in addition to the listener's.
+        /// These apply in addition to the listener's ban rules.
         package var bans: [BanRule] = []
-        /// Protocols that clients may change to, in place of the listener's; nil keeps those.
+        /// Overrides the listener's allowed `Upgrade` protocols.
         package var upgrades: [String]?
-        /// Whether its requests have spans where the listener's have; default true.
+        /// Whether requests are traced if the listener has tracing on; default true.
         package var isTraced = true
-        /// How clients authenticate, as the route or else its listener says; nil lets everybody in.
+        /// The route's own or inherited authentication; nil allows everyone.
         @Boxed package var authentication: AuthenticationMethod?
         /// Whether its identity headers are stripped only from requests for its hosts, instead of on the whole listener.
         package var hasHostScopedIdentity = false
-        /// What pages of other origins may do, as the route or else its listener says; nil leaves that to backends.
+        /// The route's own or inherited CORS policy; nil leaves CORS to the backends.
         @Boxed package var crossOrigin: CrossOrigin?
-        /// How answers are changed; each key that is set replaces the listener's.
+        /// Each value that is set overrides the listener's.
         package var answers = Answers()
     }
 
@@ -70,19 +68,19 @@ package struct Route: Sendable, Equatable {
         package var path: Path?
         /// Method names, one of which must be the request's (case-sensitive).
         package var methods: [String] = []
-        /// Conditions on header fields (lower-case names); all must hold.
+        /// Conditions on headers (lowercase names); all must hold.
         package var headers: [NamedValue] = []
         /// Conditions on cookies; all must hold.
         package var cookies: [NamedValue] = []
         /// Conditions on query parameters; all must hold.
         package var query: [NamedValue] = []
-        /// Conditions on what maps have for the request; all must hold.
+        /// Conditions on map lookup results; all must hold.
         package var maps: [NamedValue] = []
-        /// The body's condition, looked at last.
+        /// The condition on the body, evaluated last.
         @Boxed package var body: Body?
     }
 
-    /// Addresses, one of which must be the client's, or must not.
+    /// A condition on the client's address.
     package struct Client: Sendable, Hashable {
         /// Networks and addresses; never empty.
         package var ranges: [AddressRange]
@@ -93,7 +91,7 @@ package struct Route: Sendable, Equatable {
     package enum Host: Sendable, Hashable {
         /// The whole name.
         case exact(String)
-        /// `*.example.com`, held as `example.com`: one or more labels before the suffix.
+        /// `*.example.com`, stored as `example.com`: one or more labels before the suffix.
         case wildcard(suffix: String)
     }
 
@@ -103,12 +101,12 @@ package struct Route: Sendable, Equatable {
         case exact(String)
         /// `path_prefix`: `/v1` matches `/v1` and `/v1/x`, not `/v10`. Never ends in `/`, but for `/` itself.
         case prefix(String)
-        /// `path_regex`: a PCRE2 expression that must match the whole path.
+        /// `path_regex`: a PCRE2 regex that must match the whole path.
         case regex(String)
     }
 
     package struct NamedValue: Sendable, Equatable {
-        /// Name of the field, cookie or parameter.
+        /// The name of the header, cookie or parameter.
         package var name: String
         package var value: Value
     }
@@ -118,7 +116,7 @@ package struct Route: Sendable, Equatable {
         case exact(String)
         /// `{prefix: x}`.
         case prefix(String)
-        /// `{regex: x}`: a PCRE2 expression that must match the whole value.
+        /// `{regex: x}`: a PCRE2 regex that must match the whole value.
         case regex(String)
         /// `{present: true}`, or `{present: false}` for "must be absent".
         case present(Bool)

@@ -1,4 +1,4 @@
-// What a route does with the requests that match it, beyond naming a pool.
+// Route targets and actions.
 
 package import Base
 
@@ -7,12 +7,11 @@ extension Route {
     package enum Target: Sendable, Equatable {
         /// `pool`: its index in ``Configuration/pools``.
         case pool(Int)
-        /// `pools`: one of several pools for each request; chosen at random without a `key`, and always the same for the same
-        /// key.
+        /// `pools`: a weighted split, chosen at random or consistently by `key`.
         case split([Share], key: Pool.HashKey?)
-        /// `pool` with a name in `${}`: the pool that the text names; the route matches only where there is such a pool.
+        /// `pool` with a variable: the template yields a pool name, and the route matches only if that pool exists.
         ///
-        /// `pools`: The names of all pools, by their indices in ``Configuration/pools``.
+        /// `pools` lists all pool names in the order of ``Configuration/pools``.
         case named(String, pools: [String])
         indirect case redirect(Redirect)
         case respond(FixedAnswer)
@@ -20,31 +19,31 @@ extension Route {
 
     /// An element of `pools`.
     package struct Share: Sendable, Equatable {
-        /// Index of the pool in ``Configuration/pools``; nil where the share has a ``status``.
+        /// The index in ``Configuration/pools``; nil if ``status`` is set.
         package var pool: Int?
-        /// The error, 400 to 599, with which the node answers the requests of this share.
+        /// The error status, 400 to 599, to respond with instead of proxying.
         package var status: Int?
-        /// Its part of the sum of all weights, 0 to 1,000,000; 0 takes nothing.
+        /// The relative weight, 0 to 1,000,000; 0 gets no traffic.
         ///
         /// Default 1.
         package var weight: Int
     }
 
     package enum PathChange: Sendable, Equatable {
-        /// `path`: another path.
+        /// `path`: replaces the whole path.
         case whole(String)
-        /// `path_prefix`: what stands in the place of the prefix that the route matched; never ends in `/`, but for `/`.
+        /// `path_prefix`: replaces the matched prefix; has no trailing slash unless it is `/`.
         case prefix(String)
     }
 
-    /// `query` of a rewrite or a redirect: another query.
+    /// The `query` of a rewrite or redirect.
     package enum QueryChange: Sendable, Equatable {
-        /// A text: the whole query without its `?`; empty for none.
+        /// Replaces the whole query, given without `?`; empty removes it.
         case whole(String)
-        /// `set` and `remove`: parameters that replace all of the same name, and those that go; the others stay as they were sent.
+        /// `set` and `remove`: replaces or removes parameters by name, leaving the others as sent.
         case parameters(set: [Parameter], removed: [String])
 
-        /// Texts that may have values of the request.
+        /// The values that may contain request variables.
         package var texts: [String] {
             switch self {
             case .whole(let text): [text]
@@ -53,22 +52,22 @@ extension Route {
         }
     }
 
-    /// A parameter of a query, without escapes.
+    /// An unescaped query parameter.
     package struct Parameter: Sendable, Equatable {
         package var name: String
         package var value: String
     }
 
-    /// The `rewrite` of a route: what the backend sees instead of what the client asked for.
+    /// The `rewrite` of a route: changes to the URL sent to the backend.
     package struct Rewrite: Sendable, Equatable {
         package var path: PathChange?
         /// Nil keeps the client's.
         package var query: QueryChange?
-        /// The Host field, with a port where one was given; nil keeps the client's.
+        /// The Host header, with an optional port; nil keeps the client's.
         package var host: String?
     }
 
-    /// The `redirect` of a route: the client is sent elsewhere, by an absolute URI.
+    /// The `redirect` of a route, which always produces an absolute URI.
     package struct Redirect: Sendable, Equatable {
         /// 301 (the default), 302, 303, 307 or 308.
         package var status = 301
@@ -76,7 +75,7 @@ extension Route {
         package var scheme: String?
         /// A host without port; nil keeps the request's.
         package var host: String?
-        /// A port; nil keeps the request's, but none where scheme or host change: it would be another server's.
+        /// Nil keeps the request's port, or drops it if the scheme or host changes.
         package var port: Int?
         package var path: PathChange?
         /// Whether the query is left out.
@@ -85,28 +84,28 @@ extension Route {
         package var query: QueryChange?
     }
 
-    /// The `respond` of a route: an answer of the node's own.
+    /// The `respond` of a route: a fixed response, sent without a backend.
     package struct FixedAnswer: Sendable, Equatable {
         /// 200 (the default) to 599.
         package var status = 200
         /// At most 64 KiB; empty by default.
         package var body = ""
-        /// Further fields; `content-type` is `text/plain; charset=utf-8` for a body unless it is among them.
+        /// Additional headers; with a body, `content-type` defaults to `text/plain; charset=utf-8`.
         package var headers: [HeaderLine] = []
     }
 
-    /// A header field as it is written.
+    /// A configured header name and value.
     package struct HeaderLine: Sendable, Equatable {
         package var name: String
-        /// Visible ASCII and spaces within.
+        /// Visible ASCII and interior spaces.
         package var value: String
     }
 
-    /// `request_headers` and `response_headers`: first fields are removed, then set, then added.
+    /// `request_headers` and `response_headers`, applied in the order remove, set, add.
     package struct HeaderChanges: Sendable, Equatable {
-        /// Replace all fields with the same names.
+        /// Headers that replace all existing ones of the same name.
         package var set: [HeaderLine] = []
-        /// Are appended after the existing fields.
+        /// Headers appended after the existing ones.
         package var add: [HeaderLine] = []
         /// Names in lower case.
         package var remove: [String] = []
@@ -114,21 +113,21 @@ extension Route {
         package var isEmpty: Bool { self.set.isEmpty && self.add.isEmpty && self.remove.isEmpty }
     }
 
-    /// The `mirror` of a route: copies of requests go to another pool, whose answers nobody sees.
+    /// The `mirror` of a route: requests are copied to another pool, whose responses are discarded.
     package struct Mirror: Sendable, Equatable {
         /// Index of the pool in ``Configuration/pools``.
         package var pool: Int
-        /// Share of the requests, 1 to 100.
+        /// The percentage of requests to mirror, 1 to 100.
         ///
         /// Default 100.
         package var percent: Int
-        /// Bytes of a body at most; a request with a longer one is not copied.
+        /// The maximum body size in bytes; larger requests are not mirrored.
         ///
-        /// Default 64 KiB: copies are held in memory.
+        /// Default 64 KiB, since copies are buffered in memory.
         package var bodySize: Int
     }
 
-    /// The `timeouts` of a route, each in place of the pool's or the listener's; nil keeps that.
+    /// The `timeouts` of a route; nil inherits the pool's or listener's value.
     package struct Timeouts: Sendable, Equatable {
         /// Replaces the pool's response timeout.
         @Boxed package var response: Duration?
@@ -140,26 +139,25 @@ extension Route {
         @Boxed package var tunnel: Duration?
     }
 
-    /// The `limits` of a route, in place of the listener's.
+    /// The `limits` of a route, which override the listener's.
     package struct Limits: Sendable, Equatable {
-        /// Bytes of a body; nil keeps the listener's limit.
+        /// Nil inherits the listener's limit.
         package var bodySize: BodySize?
     }
 
-    /// A limit on bodies.
+    /// A limit on the request body size.
     package enum BodySize: Sendable, Equatable {
         case unlimited
-        /// At most so many bytes.
         case bytes(Int)
     }
 
-    /// `match.body`: a condition on the request's body, which is held until it is whole.
+    /// `match.body`: a condition on the request body, which is buffered in full.
     package struct Body: Sendable, Equatable {
         package var place: Place
         package var test: Test
-        /// Bytes of the body at most; a longer one does not match.
+        /// The maximum body size in bytes; a larger body does not match.
         ///
-        /// Default 64 KiB: it is held in memory until the route is known.
+        /// Default 64 KiB, since it is buffered until the route is chosen.
         package var limit: Int
 
         package enum Place: Sendable, Equatable {
@@ -167,7 +165,7 @@ extension Route {
             case json(pointer: [String])
             /// `form_field`: of an `application/x-www-form-urlencoded` body.
             case form(name: String)
-            /// The body as it is.
+            /// The raw body.
             case whole
         }
 
@@ -177,31 +175,31 @@ extension Route {
             case text(String)
             /// `equals` with a number, `true`, `false` or `null` without quotes, compared as it is written.
             case literal(String)
-            /// `prefix` of a text.
+            /// `prefix`: a string prefix.
             case prefix(String)
-            /// `regex`: of a value the whole, of a body any part must match.
+            /// `regex`: must match a whole value, or any part of a raw body.
             case regex(String)
             /// `present`: whether there is a value of any kind.
             case present(Bool)
         }
     }
 
-    /// A route that leads all requests to one pool and changes nothing.
+    /// Creates a route that forwards all requests unchanged to one pool.
     package init(ofAllTo pool: Int) {
         self.init(match: Match(), pool: pool)
     }
 
-    /// A route that leads all requests to the same URL with `https`.
+    /// A route that redirects all requests to HTTPS.
     package static var toTLS: Self {
         Self(match: Match(), target: .redirect(Redirect(status: 307, scheme: "https", host: "${host}:${port}")))
     }
 
-    /// A route that tells all clients to speak TLS: for those that name no host, so that there is no URL to lead them to.
+    /// A route that responds 400 and asks for TLS, for requests that have no host to redirect to.
     package static var askingForTLS: Self {
         Self(match: Match(), target: .respond(FixedAnswer(status: 400, body: "This port speaks TLS: use https.\n")))
     }
 
-    /// A route that leads to one pool and changes nothing.
+    /// Creates a route that forwards matching requests unchanged to one pool.
     package init(match: Match, pool: Int) {
         self.init(match: match, target: .pool(pool))
     }

@@ -1,28 +1,28 @@
 extension Route {
-    /// `files`: a folder whose files answer GET and HEAD; requests for which there is none go where the route leads.
+    /// `files`: serves static files for GET and HEAD; requests without a file fall back to the route's target.
     package struct Files: Sendable, Equatable {
         /// An absolute path without a final `/`.
         package var folder: String
-        /// Names of the pages that are shown for a folder; the first that exists.
+        /// The index file names for a directory; the first that exists is served.
         package var index = ["index.html"]
-        /// `try`: paths below the folder, of which the first that exists is served; `${path}` stands for the request's path.
+        /// `try`: paths under the directory, of which the first that exists is served; `${path}` is the request path.
         ///
-        /// One that ends in `/` means a folder with an index page. By default the request's path, as a file and as a folder.
+        /// A trailing `/` means a directory with an index file. The default tries the request path as both.
         package var places = Self.usualPlaces
-        /// Whether `x.zst` and `x.gz` are sent in place of `x` to clients that take these codings.
+        /// Whether `x.zst` or `x.gz` is served for `x` to clients that accept that coding.
         package var isPrecompressed = false
         /// Whether names that begin with a dot are served; `.well-known` always is.
         package var showsHidden = false
-        /// Media types by extensions in lower case, besides the usual ones.
+        /// Additional media types by lowercase extension.
         package var types: [String: String] = [:]
 
-        /// The reference in ``places``.
+        /// The placeholder in ``tryPaths``.
         package static let path = "${path}"
         package static let usualPlaces = ["${path}", "${path}/"]
     }
 
-    /// What a route with `files` and nothing else answers where there is no file.
+    /// The response for a missing file if the route has no other target.
     package static let missingFile = FixedAnswer(status: 404)
-    /// Whether nothing answers requests for which there is no file.
+    /// Whether the route has no fallback target for missing files.
     package var hasOnlyFiles: Bool { self.files != nil && target == .respond(Self.missingFile) }
 }

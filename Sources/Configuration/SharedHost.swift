@@ -1,27 +1,26 @@
-/// What is known of the host that several instances of a node share.
+/// Information about the host, which several Apus instances may share.
 package struct SharedHost: Sendable {
-    /// The highest number of an instance; 1 when there are no others.
+    /// The highest instance number; 1 for a single instance.
     package var instances: Int
-    /// Whether the number of instances was detected, not given by the caller, so that a port that they would share is only warned
-    /// of.
+    /// Whether the instance count was detected rather than given, which makes port conflicts warnings.
     package var isFound: Bool
     /// Where systemd listens for the instances, by `FileDescriptorName=`.
     package var sockets: [String: [Endpoint]]
-    /// The names under which it holds ports of UDP; nil where that is not known.
+    /// The names of systemd's UDP sockets; nil if unknown.
     package var datagramSockets: Set<String>?
-    /// Folders that the service does not see, whatever the rights of their files are.
+    /// Directories that the service cannot access, regardless of file permissions.
     package var hiddenFolders: [String] = []
-    /// Gives what keeps an address from being used; nil when nothing does.
+    /// Returns why an address cannot be bound, or nil if it can.
     package var obstacle: @Sendable (_ address: Endpoint, _ use: AddressUse) -> FileProblem?
 
     package enum AddressUse: Sendable {
         case tcp
         case udp
-        /// systemd listens there, and passes the socket on.
+        /// A socket that systemd binds and passes in.
         case systemd
     }
 
-    /// A host; without arguments one of which nothing is known.
+    /// The defaults describe an unknown host with one instance.
     package init(
         instances: Int = 1,
         isFound: Bool = false,

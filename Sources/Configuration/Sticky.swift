@@ -1,6 +1,5 @@
-/// The `sticky` of a pool: what keeps a client at the backend that it began with.
+/// The `sticky` settings of a pool: cookie-based session affinity.
 package struct Sticky: Sendable, Equatable {
-    /// What identifies the backend that a client stays with.
     package var kind: Kind
     /// File of the keys that cookies are signed with, made by `apus keygen`: the first signs, all are accepted.
     ///
@@ -11,30 +10,29 @@ package struct Sticky: Sendable, Equatable {
     /// Default 5 min: a session in use goes on for a while, and a drain comes to its end.
     package var drainDeadline: Duration
 
-    /// What identifies the backend that a client stays with.
+    /// The cookie that identifies a client's backend.
     package enum Kind: Sendable, Equatable {
-        /// A cookie of the node's own.
+        /// A cookie set by Apus.
         case cookie(Cookie)
         /// The application's cookie of this name, whose value gets a tag.
         case appCookie(String)
     }
 
-    /// A cookie of the node's own.
+    /// The settings of the cookie that Apus sets.
     package struct Cookie: Sendable, Equatable {
-        /// Its name; default `apus-` and the pool's name, so that two pools of one host have two.
+        /// Defaults to `apus-` and the pool name, so that pools on one host use separate cookies.
         package var name: String
-        /// How long it lives without a request, 1 s to 1 year; nil, the default, until the browser ends.
+        /// The lifetime since the last request, 1 s to 1 year; nil, the default, makes a session cookie.
         package var ttl: Duration?
         /// Whether browsers send it over TLS only.
         ///
         /// Default `auto`: when it was set over TLS.
         package var secure: Secure
-        /// Which other sites' requests carry it; default `lax`, which is what browsers take for granted.
+        /// Default `lax`, as in browsers.
         package var sameSite: SameSite
-        /// Where browsers send it: a path, default `/`.
+        /// The Path attribute; default `/`.
         package var path: String
-        /// The domain whose hosts get it, or a text with values of the request; nil, the default, for the host that set it
-        /// alone.
+        /// The Domain attribute, which may be a template; nil, the default, makes a host-only cookie.
         package var domain: String?
     }
 

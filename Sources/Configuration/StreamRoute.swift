@@ -1,10 +1,10 @@
-/// One entry of the `routes` of a listener with `protocol: tcp`: a condition on a connection, and the pool of those that match.
+/// A route of a TCP listener: conditions on a connection and the target pool.
 ///
-/// `pool:` on the listener is one route that matches everything.
+/// `pool:` on the listener is a single catch-all route.
 package struct StreamRoute: Sendable, Equatable {
-    /// Patterns one of which must fit the server's name that the client asks for by TLS (`sni`); empty for any, and for none.
+    /// `sni`: patterns, one of which must match the SNI name; empty matches any or no name.
     package var names: [Route.Host] = []
-    /// Protocols one of which the client must offer by TLS (`alpn`); empty for any, and for none.
+    /// `alpn`: protocols, one of which the client must offer; empty matches any or none.
     package var protocols: [String] = []
     /// Whether the client must speak TLS, or must not (`tls`); nil for both.
     package var isSecure: Bool?
@@ -13,15 +13,15 @@ package struct StreamRoute: Sendable, Equatable {
     /// Index of the pool in ``Configuration/pools``.
     package var pool: Int
 
-    /// Whether it depends on what the client sends in its TLS hello.
+    /// Whether matching depends on the TLS ClientHello.
     package var looksAtHello: Bool { !names.isEmpty || !protocols.isEmpty || isSecure != nil }
     /// Whether it matches every connection.
     package var isUnconditional: Bool { !looksAtHello && client == nil }
 }
 
 extension Listener.Timeouts {
-    /// Of a listener with `protocol: tcp`: 10 s for what comes before the client's own bytes, 10 min of silence.
+    /// The defaults for TCP listeners: 10 s for anything before the payload, and 10 min idle.
     ///
-    /// As long as nginx's: what databases and brokers keep open is quiet for minutes.
+    /// The idle timeout matches nginx's, since database and broker connections stay quiet for minutes.
     package static let streams = Self(head: .seconds(10), body: .seconds(30), idle: .seconds(600))
 }

@@ -1,23 +1,23 @@
-/// What a configuration may take from the host that it is read on; this target reads nothing itself.
+/// Provides the host's files and environment variables, since this module does no I/O.
 package protocol Surroundings {
-    /// A file's bytes; of a long one at least one more than ``Configuration/fileSizeLimit``.
+    /// A file's contents; an oversized file may be truncated, but must still exceed ``Configuration/fileSizeLimit``.
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8]
     /// The files whose paths match a pattern with `*`, `?` and `[...]`.
     func paths(matching pattern: String) -> [String]
-    /// A text that is equal for all paths of the same file.
+    /// An identifier shared by all paths to the same file.
     func identity(of path: String) -> String
-    /// A variable of the environment; nil for one that is not set.
+    /// An environment variable; nil if unset.
     func variable(_ name: String) -> String?
 }
 
 /// Why a file cannot be read.
 package enum UnreadableFile: Error, Equatable {
     case directory
-    /// Anything else, in the system's words.
+    /// Any other failure, with the system's error message.
     case failure(String)
 }
 
-/// Surroundings without files and variables.
+/// An environment without files or variables.
 package struct NoSurroundings: Surroundings {
     package init() {}
 

@@ -1,11 +1,11 @@
 extension Configuration {
     /// A syslog server that logs go to.
     package struct Syslog: Sendable, Hashable {
-        /// Where it takes messages; default the host's own, `/dev/log`.
+        /// Defaults to the local `/dev/log`.
         package var address = Endpoint.unix("/dev/log")
-        /// How messages get to an address of IP; default UDP.
+        /// The transport for an IP address; default UDP.
         package var transport = Transport.udp
-        /// What the messages are filed under; default `local0`.
+        /// Default `local0`.
         package var facility = Facility.local0
         /// The program's name in each message.
         package var tag = "apus"
@@ -14,11 +14,11 @@ extension Configuration {
         package enum Transport: String, Sendable, CaseIterable {
             /// A datagram for each message.
             case udp
-            /// One connection, with each message's length before it.
+            /// One connection, with octet-counting framing.
             case tcp
         }
 
-        /// What messages are filed under, of those facilities that a program may use.
+        /// The syslog facilities available to programs.
         package enum Facility: String, Sendable, CaseIterable {
             case user, daemon, local0, local1, local2, local3, local4, local5, local6, local7
 

@@ -1,22 +1,22 @@
-/// Text in which `${name}` stands for a value of a request; nothing else in it is special.
+/// A string with `${name}` request variables and no other special syntax.
 package struct Template: Sendable, Equatable {
-    /// What a name stands for.
+    /// A request variable.
     package enum Value: Sendable, Equatable {
         /// `client_ip`: the client's address.
         case clientAddress
-        /// `client_port`: the port that it sends from.
+        /// `client_port`: the client's source port.
         case clientPort
         /// `scheme`: `http` or `https`.
         case scheme
-        /// `host`: the host that was asked, without its port.
+        /// `host`: the requested host, without its port.
         case host
-        /// `port`: the port that was asked.
+        /// `port`: the requested port.
         case port
         /// `path`: as it was sent.
         case path
         /// `query`: as it was sent, without its `?`.
         case query
-        /// `request_id`: one for all texts of a request.
+        /// `request_id`: the same in all templates for one request.
         case requestID
         /// `certificate_subject`: of the client's certificate.
         case certificateSubject
@@ -26,33 +26,32 @@ package struct Template: Sendable, Equatable {
         case cookie(String)
         /// `query:NAME`: a parameter's value, decoded.
         case parameter(String)
-        /// `map:NAME`: what a map has for the request; see ``ValueMap``.
+        /// `map:NAME`: the result of a ``ValueMap`` lookup.
         case map(String)
-        /// `1` to `99`: what a group of the route's `path_regex` matched.
+        /// `1` to `99`: a capture group of the route's `path_regex`.
         case group(Int)
     }
 
-    /// A piece of the text.
+    /// A segment of a template.
     package enum Part: Sendable, Equatable {
-        /// Text that stands for itself.
+        /// Literal text.
         case text(String)
-        /// A value of the request, or the text behind `|` where a request has none.
+        /// A request variable, with the default that follows `|`.
         case value(Value, fallback: String)
-        /// The same for what only the access log can tell.
+        /// An access log variable, with its default.
         case logged(LogValue, fallback: String)
     }
 
-    /// The pieces in their order.
     package private(set) var parts: [Part] = []
-    /// What stands in `${}` and is no name; it stays as it is.
+    /// Unknown variable names, which are kept as literal text.
     package private(set) var unknownNames: [String] = []
     package var hasValues: Bool { parts.contains { if case .value = $0 { true } else { false } } }
 
     package var maps: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }
 
-    /// Takes a text apart.
+    /// Parses a template.
     ///
-    /// `isForLog`: Whether it is a line of the access log, which has more to tell than a route.
+    /// `isForLog` enables the access log's additional variables.
     package init(_ text: String, isForLog: Bool = false) {
         var rest = text[...]
         var literal = ""
@@ -78,17 +77,17 @@ package struct Template: Sendable, Equatable {
         if !literal.isEmpty { parts.append(.text(literal)) }
     }
 
-    /// Names without an argument.
+    /// The variables that take no argument.
     static let names: [(name: String, value: Value)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
         ("certificate_subject", .certificateSubject),
     ]
 
-    /// What names there are, for errors.
+    /// The list of variables, for error messages.
     static var nameRule: String {
         let all = names.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
-        return "names are " + all.joined(separator: ", ")
+        return "variables are " + all.joined(separator: ", ")
     }
 
     private static func value(_ name: String) -> Value? {

@@ -1,35 +1,31 @@
 /// The `traces` section: which requests are sampled, and where their spans go.
 package struct Traces: Sendable, Equatable {
-    /// Where a collector takes spans by OTLP over HTTP: a URL of http or https.
+    /// The http or https URL of an OTLP/HTTP collector.
     package var url: String
-    /// Which requests' spans go there.
     package var sample = Sample()
-    /// Further fields of the requests to the collector, such as `authorization`.
+    /// Additional headers for export requests, such as `authorization`.
     package var headers: [Route.HeaderLine] = []
-    /// PEM file of the authorities that may have signed the collector's certificate; nil, the default, for the system's.
+    /// The PEM file of CAs that verify the collector's certificate; nil, the default, uses the system trust store.
     package var authorities: String?
-    /// Attributes of this node that are sent with spans, besides its name, its zone and its version or in their place; by name.
+    /// Resource attributes, which add to or override the node's name, zone and version.
     package var attributes: [String: String] = [:]
-    /// Bytes of spans that may wait for the collector, 1 MiB to 1 GiB.
+    /// The size of the export queue in bytes, 1 MiB to 1 GiB.
     ///
-    /// Default 16 MiB: some 20,000 spans.
+    /// Default 16 MiB, or about 20,000 spans.
     package var queueSize = 16 << 20
 
-    /// Which requests are sampled; nil leaves a setting to the next more general section, or to the default.
+    /// Sampling settings; a nil value is inherited from the enclosing section or the default.
     package struct Sample: Sendable, Equatable {
-        /// Millionths of the traces that begin here; default all, as OpenTelemetry's libraries have it.
+        /// The sampling rate for new traces in parts per million; all by default, as in OpenTelemetry's libraries.
         package var share: Int?
-        /// A header field by which requests say whether they are sampled, in lower case; default none.
+        /// The lowercase name of a request header that controls sampling; none by default.
         package var header: String?
-        /// Whether a client's `traceparent` is continued, with what it says of sampling; default true.
+        /// Whether a client's `traceparent` and its sampled flag are honored; default true.
         package var followsParents: Bool?
 
         package init() {}
 
-        /// These settings, with those of a more general section where these are open.
-        ///
-        /// - Parameter other: The more general one.
-        /// - Returns: Both in one.
+        /// Returns these settings with unset values taken from `other`.
         package func before(_ other: Self) -> Self {
             var both = self
             both.share = self.share ?? other.share

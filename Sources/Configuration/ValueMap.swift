@@ -1,28 +1,28 @@
-/// An entry of `maps`: a value of the request is looked up in tables, and texts have what is found as `${map:NAME}`.
+/// An entry of `maps`: looks up a request value in tables, and exposes the result as `${map:NAME}`.
 package struct ValueMap: Sendable, Equatable {
-    /// The key in the file.
+    /// The map's key in `maps`.
     package var name: String
-    /// What is looked up: a text with values of the request; see ``Template``.
+    /// The ``Template`` that produces the lookup key.
     package var key: String
     /// The tables, in the order in which they are searched: one of each kind at most.
     package var tables: [Table]
-    /// The value for what no table has; default an empty text.
+    /// The result if nothing matches; empty by default.
     package var fallback = ""
-    /// Whether capitals make no difference to `exact` and `prefix`.
+    /// Whether `exact` and `prefix` ignore case.
     ///
     /// Default false, as in HAProxy.
     package var ignoresCase = false
 
-    /// How the keys of a table are compared; the first that matches counts, in this order.
+    /// How a table's keys are matched; kinds are tried in this order.
     package enum Kind: String, Sendable, CaseIterable {
         case exact
-        /// A host, or with `*.` all below it; the longest counts.
+        /// Host names and `*.` wildcards; the longest match wins.
         case hosts
-        /// Networks and addresses; the smallest counts.
+        /// Networks and addresses; the most specific match wins.
         case networks
-        /// The text's beginning; the longest counts.
+        /// String prefixes; the longest match wins.
         case prefix
-        /// Expressions that match any part of the text; the first counts.
+        /// Unanchored regexes; the first match wins.
         case regex
     }
 
@@ -32,7 +32,7 @@ package struct ValueMap: Sendable, Equatable {
     }
 
     package enum Source: Sendable, Equatable {
-        /// In the configuration.
+        /// Inline entries.
         case entries([Entry])
         /// In a file, which is read again when it changes.
         case file(String)
@@ -41,7 +41,7 @@ package struct ValueMap: Sendable, Equatable {
     /// A key and its value.
     package struct Entry: Sendable, Equatable {
         package var key: String
-        /// A text, which may have values of the request itself; see ``Template``.
+        /// A ``Template``, which may contain request variables.
         package var value: String
 
         package init(key: String, value: String) {

@@ -2,9 +2,9 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Who gets in")
+@Suite("Authentication and CORS settings")
 struct AccessKeyTests {
-    @Test("a listener's keys hold for all its routes, and a route's go before them")
+    @Test("routes inherit and override the listener's settings")
     func levels() throws {
         let yaml = """
             pools: {api: {backends: ["10.0.0.1:80"]}}
@@ -70,28 +70,28 @@ struct AccessKeyTests {
     }
 
     @Test(
-        "what is wrong is told with its remedy",
+        "errors include a remedy",
         arguments: [
             ("auth_basic: /a", "did you mean \"basic_auth\"?"),
-            ("basic_auth: users", "must be the absolute path of a file of users"),
-            ("basic_auth: {realm: a}", "needs the users"),
+            ("basic_auth: users", "must be the absolute path of an htpasswd file"),
+            ("basic_auth: {realm: a}", "needs either users_file"),
             ("basic_auth: {users_file: /a, user_header: Host}", "host cannot be changed here"),
             ("basic_auth: /a, jwt: {jwks_file: /b}", "basic_auth and jwt exclude each other; keep one"),
-            ("forward_auth: {path: /}", "required key is missing; whom to ask about each request"),
+            ("forward_auth: {path: /}", "required key is missing; the pool of the auth service"),
             ("forward_auth: {pool: ap}", "did you mean"),
             ("forward_auth: {pool: api, path: verify}", "must be a path such as"),
             ("forward_auth: {pool: api, sign_in: //evil}", "must be a URL or a path"),
-            ("jwt: {issuer: a}", "the file of the keys by which tokens are signed"),
+            ("jwt: {issuer: a}", "the JWKS file that verifies tokens"),
             ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "exclude each other; keep one"),
             ("jwt: {jwks_url: a.example/keys}", "must be a URL such as"),
             ("forward_auth: {pool: api, sign_in_for: people}", "must be browsers, all or none"),
             ("forward_auth: {pool: api, return_to: url}", "has no effect without sign_in"),
             ("jwt: {jwks_file: /a, query: \"\"}", "must be the name of a parameter"),
-            ("cors: {methods: GET}", "required key is missing; whose pages may"),
+            ("cors: {methods: GET}", "required key is missing; the allowed origins"),
             ("cors: {origins: a.example}", "must be an origin such as"),
             ("cors: {origins: \"https://a.example/\"}", "an origin has no path"),
-            ("cors: {origins: \"https://*a.example\"}", "a * may stand before the first dot"),
-            ("cors: {origins: \"*\", credentials: true}", "would let every page on the web act as its visitors"),
+            ("cors: {origins: \"https://*a.example\"}", "* is allowed only as the first label"),
+            ("cors: {origins: \"*\", credentials: true}", "would let any website send requests"),
             ("cors: {origins: [\"*\", \"https://a.example\"]}", "leave the others out"),
         ]
     )
@@ -100,7 +100,7 @@ struct AccessKeyTests {
         #expect(errors.count == 1 && errors[0].contains(expected), "\(errors)")
     }
 
-    @Test("what is asked for without an effect is told")
+    @Test("settings without effect are reported")
     func noEffect() {
         let redirect = failures(of: Sample.routes("- {redirect: {scheme: https}, basic_auth: /a}"))
         #expect(redirect.count == 1 && redirect[0].contains("has no effect with redirect"))
@@ -110,7 +110,7 @@ struct AccessKeyTests {
     }
 
     @Test(
-        "passwords that everybody can read on their way are warned of",
+        "passwords over plaintext cause a warning",
         arguments: [
             ("address: \"0.0.0.0:80\"", true), ("address: \"127.0.0.1:80\"", false), ("address: \"[::1]:80\"", false),
             ("address: \"unix:/run/a\"", false), ("address: \"10.0.0.1:80\", trusted_proxies: 10.0.0.9", false),

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Who may ask the admin API")
+@Suite("Admin API access settings")
 struct AdminTests {
     private func warnings(_ lines: String...) throws -> [String] {
         var warnings: [String] = []
@@ -15,7 +15,7 @@ struct AdminTests {
         return warnings
     }
 
-    @Test("everybody on this host, unless told otherwise")
+    @Test("the default allows all local clients")
     func defaults() throws {
         for text in [Sample.minimal, Sample.root("admin: {address: \"127.0.0.1:9901\"}", "metrics: off")] {
             let configuration = try load(text)
@@ -25,7 +25,7 @@ struct AdminTests {
         }
     }
 
-    @Test("every key means what it says")
+    @Test("all keys are parsed")
     func keys() throws {
         let configuration = try load(
             Sample.root(
@@ -50,7 +50,7 @@ struct AdminTests {
         #expect(configuration.metrics == .ip("0.0.0.0", port: 9903))
     }
 
-    @Test("the file of tokens is checked where it is named")
+    @Test("token file errors are reported at the key")
     func tokenFile() {
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(
@@ -66,7 +66,7 @@ struct AdminTests {
     }
 
     @Test(
-        "an address that others reach is warned of",
+        "a remotely reachable address causes a warning",
         arguments: ["0.0.0.0:9901", "[::]:9901", "10.0.0.5:9901", "[::ffff:10.0.0.5]:9901", "[fe80::1%eth0]:9901"]
     )
     func open(address: String) throws {
@@ -74,8 +74,9 @@ struct AdminTests {
         #expect(found.count == 1)
         #expect(
             found.first?.hasSuffix(
-                "admin.address[1]: whoever reaches \(address) may drain backends; set token_file to ask for a token, or "
-                    + "commands: socket to take none there"
+                "admin.address[1]: anyone who can reach \(address) may drain backends; set "
+                    + "token_file to require a token, or "
+                    + "commands: socket to reject commands over TCP"
             ) == true
         )
         #expect(try warnings("admin: {address: \"\(address)\", token_file: /t}") == [])
@@ -83,21 +84,21 @@ struct AdminTests {
     }
 
     @Test(
-        "one of this host is not",
+        "a local address causes no warning",
         arguments: ["127.0.0.1:9901", "127.1.2.3:9901", "[::1]:9901", "[::ffff:127.0.0.1]:9901", "unix:/run/a.sock"]
     )
     func local(address: String) throws {
         #expect(try warnings("admin: {address: \"\(address)\"}") == [])
     }
 
-    @Test("a node that takes no command at all is warned of")
+    @Test("rejecting all commands causes a warning")
     func noCommands() throws {
         let found = try warnings("admin: {address: \"127.0.0.1:1\", commands: socket}")
-        #expect(found.count == 1 && found.first?.contains("admin.commands: no command is taken") == true)
+        #expect(found.count == 1 && found.first?.contains("admin.commands: all commands are rejected") == true)
     }
 
     @Test(
-        "what is wrong is told",
+        "invalid settings are reported",
         arguments: [
             ("admin: {address: \"127.0.0.1:1\", commands: tcp}", "admin.commands: must be all or socket, got tcp"),
             ("admin: {address: \"127.0.0.1:1\", token_file: token}", "admin.token_file: must be the absolute path"),
@@ -111,7 +112,7 @@ struct AdminTests {
                 "metrics: {address: \"0.0.0.0:9901\"}",
                 "metrics.address: \"0.0.0.0:9901\" is taken by the default of admin.address"
             ),
-            ("metrics: {}", "metrics.address: required key is missing; where Prometheus asks for /metrics"),
+            ("metrics: {}", "metrics.address: required key is missing; where Prometheus scrapes /metrics"),
         ]
     )
     func faults(line: String, message: String) {
@@ -119,7 +120,7 @@ struct AdminTests {
         #expect(found.count == 1 && found.first?.contains(" error: " + message) == true, "\(found)")
     }
 
-    @Test("an instance's number is limited by the highest port that moves")
+    @Test("the highest per-instance port limits the instance number")
     func instances() throws {
         #expect(try load(Sample.root("admin: off")).operatorInstanceMax == nil)
         #expect(try load(Sample.root("metrics: {address: \"127.0.0.1:65530\"}")).operatorInstanceMax == 6)

@@ -2,14 +2,14 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("What is said of answers")
+@Suite("Response settings")
 struct AnswerKeyTests {
     private func answers(_ lines: String...) throws -> Answers {
         let text = lines.map { "    \($0)\n" }.joined()
         return try #require(try load(Sample.listener() + text).listeners.first?.answers)
     }
 
-    @Test("pages have a format by their names, and single statuses go first")
+    @Test("the extension sets an error page's format, and exact statuses come first")
     func pages() throws {
         let answers = try answers(
             "error_pages: {5xx: [/a.html, /a.JSON], 503: /b.htm, 404: /c.txt, 4xx: /d.http}",
@@ -25,7 +25,7 @@ struct AnswerKeyTests {
         #expect(try self.answers("intercept_errors: 5xx").intercepted == [500...599])
     }
 
-    @Test("files of pages are looked at")
+    @Test("error page files are validated")
     func files() throws {
         var files: [ConfiguredFile] = []
         _ = try Configuration.load(
@@ -40,7 +40,7 @@ struct AnswerKeyTests {
         #expect(files == [.page("/a.html")])
     }
 
-    @Test("compression is a word or says how")
+    @Test("compression is a boolean or a mapping")
     func compression() throws {
         #expect(try answers("compression: true").compression == .init())
         #expect(try answers("compression: off").compression?.isOn == false)
@@ -55,7 +55,7 @@ struct AnswerKeyTests {
         #expect(try answers("compression: {types: \"*/*\"}").compression?.types == ["*"])
     }
 
-    @Test("what is rewritten back is a word, or texts")
+    @Test("rewrite_back is a boolean or a mapping of replacements")
     func rewriteBack() throws {
         #expect(try answers("rewrite_back: true").rewriteBack == .init(scope: .all))
         #expect(try answers("rewrite_back: false").rewriteBack == .init(scope: .nothing))
@@ -70,7 +70,7 @@ struct AnswerKeyTests {
         #expect(texts.rewriteBack == expected)
     }
 
-    @Test("a route says each for itself, and leaves the rest to its listener")
+    @Test("a route inherits unset values from its listener")
     func inheritance() throws {
         let yaml = Sample.routes("- {pool: api, error_pages: {5xx: /b.html}, compression: false}")
             .replacing("    routes:", with: "    error_pages: {503: /a.html}\n    rewrite_back: true\n    routes:")
@@ -81,16 +81,16 @@ struct AnswerKeyTests {
     }
 
     @Test(
-        "mistakes are named with their remedy",
+        "errors include a remedy",
         arguments: [
-            ("error_pages: {200: /a.html}", "error_pages.200: pages are for a status 400 to 599, 4xx or 5xx"),
+            ("error_pages: {200: /a.html}", "error_pages.200: error pages need a status 400 to 599, 4xx or 5xx"),
             ("error_pages: {404: a.html}", "error_pages.404: must be the absolute path of a file, got a.html"),
             (
                 "error_pages: {404: /a.php}",
-                "error_pages.404: what a page is, its name's end tells; rename the file so that it ends in .html, .json, "
-                    + ".txt or .http"
+                "error_pages.404: unknown error page format; rename the file so that it ends in .html, .json, .txt or "
+                    + ".http"
             ),
-            ("error_pages: {404: [/a.html, /b.htm]}", "error_pages.404[1]: is the second .html for it; keep one"),
+            ("error_pages: {404: [/a.html, /b.htm]}", "error_pages.404[1]: is the second .html file for this status; keep one"),
             ("intercept_errors: 302", "intercept_errors: must be a status 400 to 599, 4xx or 5xx, got 302"),
             (
                 "compression: {types: text/html;charset=utf-8}",
@@ -100,7 +100,8 @@ struct AnswerKeyTests {
             ("compression: {level: 10}", "compression.level: must be 1 to 9, got 10"),
             (
                 "rewrite_back: {locations: {a: \"b c\"}}",
-                "rewrite_back.locations.a: both texts are visible ASCII, without spaces and semicolons; encode what is not"
+                "rewrite_back.locations.a: both values must be visible ASCII without spaces or "
+                    + "semicolons; encode the rest"
             ),
         ]
     )
@@ -109,7 +110,7 @@ struct AnswerKeyTests {
         #expect(found.count == 1 && found.first?.hasSuffix("listeners.web.\(message)") == true, "\(found)")
     }
 
-    @Test("what a route answers itself has pages at most", arguments: Answers.keys)
+    @Test("local responses support at most error pages", arguments: Answers.keys)
     func ownAnswers(key: String) {
         let value =
             [

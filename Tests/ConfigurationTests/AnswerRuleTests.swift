@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Rules for answers, and other queries")
+@Suite("Response rules and query rewrites")
 struct AnswerRuleTests {
     @Test("all keys are read")
     func keys() throws {
@@ -25,11 +25,11 @@ struct AnswerRuleTests {
     }
 
     @Test(
-        "what is wrong is told with its remedy",
+        "errors include a remedy",
         arguments: [
             ("rewrite: {query: \"?a=b\"}", "leave the ? out"),
             ("rewrite: {query: {}}", "changes nothing; give it set or remove"),
-            ("rewrite: {path: \"/a?b\"}", "what follows a ? has the key query"),
+            ("rewrite: {path: \"/a?b\"}", "use the query key for parameters"),
             ("response_rules: {expires: soon}", "must be a duration"),
             ("response_rules: {match: {status: 99}, status: 404}", "a status 200 to 599, or 2xx to 5xx"),
             ("response_rules: {status: 204}", "has no body"),

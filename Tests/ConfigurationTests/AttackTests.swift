@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Files made to exhaust whoever reads them; each must end in an error, and the whole suite in seconds.
+/// Resource exhaustion attacks on the parser; each must produce an error, and the suite must finish in seconds.
 @Suite struct AttackTests {
     private static let size = Configuration.fileSizeLimit
 
@@ -30,7 +30,7 @@ import Testing
     @Test func whatIsNestedTooDeeplyIsPassedOverAndTheRestTold() {
         let deep = String(repeating: "[", count: 100) + "x" + String(repeating: ",x", count: 50_000)
         let errors = failures(of: Sample.root("node: " + deep + String(repeating: "]", count: 100), "pols: 1"))
-        #expect(errors.count { $0.contains("nested too deeply; 32 levels are the most") } == 1)
+        #expect(errors.count { $0.contains("nested too deeply; the limit is 32 levels") } == 1)
         #expect(errors.contains { $0.hasPrefix("apus.yaml:9:1: error: pols: unknown key") })
     }
 
@@ -48,7 +48,7 @@ import Testing
         }
         yaml += "\(key)*a40 : 1\n"
         let errors = failures(of: yaml)
-        #expect(errors.count { $0.hasSuffix("references stand for more than 100000 values; write out less") } == 1)
+        #expect(errors.count { $0.hasSuffix("aliases expand to more than 100000 values; use fewer") } == 1)
         #expect(errors.count < 100)
     }
 

@@ -5,7 +5,7 @@ import Testing
 @Suite("Backends that operators add")
 struct BackendAdditionTests {
     @Test(
-        "all ways to write an address are one",
+        "all spellings of an address have one canonical form",
         arguments: [
             ("10.0.0.7:8000", "10.0.0.7:8000"), ("[FD00:0::7]:8000", "[fd00::7]:8000"),
             ("[fd00:0:0:1:0:0:0:7]:80", "[fd00:0:0:1::7]:80"), ("[1:0:0:2:0:0:3:4]:80", "[1::2:0:0:3:4]:80"),
@@ -22,7 +22,7 @@ struct BackendAdditionTests {
     }
 
     @Test(
-        "what is no address says what to write",
+        "an invalid address error includes a remedy",
         arguments: [
             ("10.0.0.7", "a host and a port are needed, such as 10.0.1.10:8000"),
             ("http://10.0.0.7:80", "leave the scheme and the path out"), ("10.0.0.7:0", "the port must be 1 to 65535"),
@@ -34,10 +34,10 @@ struct BackendAdditionTests {
         #expect(throws: AddressProblem(remedy: remedy)) { try Endpoint.ofBackend(text) }
     }
 
-    /// 253 bytes, as many as a name may have.
+    /// 253 bytes, the maximum length of a domain name.
     private static let longName = String(repeating: String(repeating: "a", count: 62) + ".", count: 4) + "a"
 
-    @Test("a backend is known by its address however the file writes that, and by what its name stands for")
+    @Test("a backend matches any spelling of its address, and its resolved addresses")
     func places() {
         var entry = Pool.Backend(name: "b0", address: .ip("FD00::7", port: 80), weight: 1, maxConnections: nil)
         #expect(entry.isAt(.ip("fd00::7", port: 80)))

@@ -2,15 +2,14 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Where backends stood in another list.
-@Suite("Places of backends")
+@Suite("Backend indices in another list")
 struct BackendIndicesTests {
     private func list(_ names: [Int]) -> [Pool.Backend] {
         names.map { Pool.Backend(name: "\($0)", address: .ip("10.0.0.1", port: 80), weight: 1) }
     }
 
     @Test(
-        "a backend is found wherever it stood",
+        "a backend is found at any index",
         arguments: [
             ([1, 2, 3], [1, 2, 3]), ([], [1, 2]), ([1, 2], []), ([1, 2, 3], [0, 1, 2, 3, 4]), ([1, 2, 3, 4], [2, 4]),
             ([1, 2, 3], [3, 1, 2]), ([1, 2, 3, 4, 5, 6, 7, 8, 9], [9, 1, 8, 2]), ([1, 2, 3], [4, 5, 6]),
@@ -21,7 +20,7 @@ struct BackendIndicesTests {
         #expect(list(after).indices(in: list(before)) == after.map { before.firstIndex(of: $0) })
     }
 
-    @Test("also in any order")
+    @Test("backends are found in shuffled lists")
     func random() {
         var generator = SystemRandomNumberGenerator()
         for _ in 0..<500 {

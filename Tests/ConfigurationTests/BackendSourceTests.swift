@@ -2,14 +2,14 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// `backends` with more than addresses.
+/// Entries of `backends` with options or external lists.
 @Suite("Backends in the configuration")
 struct BackendSourceTests {
     private func pool(_ backends: String) throws -> Pool {
         try #require(try load(Sample.backends("backends: \(backends)")).pools.first)
     }
 
-    @Test("a backup is one of the first tier unless it has a number")
+    @Test("a backup has level 1 unless a number is given")
     func backups() throws {
         let pool = try pool(
             """
@@ -19,14 +19,14 @@ struct BackendSourceTests {
         #expect(pool.backends.map(\.backup) == [0, 1, 2, 0])
     }
 
-    @Test("a host name stands for all of its addresses unless it says otherwise")
+    @Test("a host name uses all its addresses by default")
     func addresses() throws {
         let pool = try pool(#"[a:1, {address: "b:1", addresses: one}, {address: "c:1", addresses: all}]"#)
         #expect(pool.backends.map(\.addresses) == [.all, .one, .all])
     }
 
     @Test(
-        "a list that is elsewhere may stand alone",
+        "an external list may be the only entry",
         arguments: [
             ("{srv: _http._tcp.app.example}", Pool.BackendSource.Kind.services("_http._tcp.app.example")),
             ("{srv: app.service.consul.}", .services("app.service.consul.")),
@@ -40,7 +40,7 @@ struct BackendSourceTests {
         #expect(pool.sources == [Pool.BackendSource(kind: kind, template: .template)])
     }
 
-    @Test("among others it says what holds for all that it brings")
+    @Test("a list entry sets defaults for its backends")
     func template() throws {
         let pool = try pool(
             "[a:1, {srv: x, weight: 5, max_connections: 7, zone: z, backup: 3, addresses: one}, b:1, {file: /x, weight: 0}]"
@@ -54,7 +54,7 @@ struct BackendSourceTests {
         #expect(pool.sources[1].template.weight == 0)
     }
 
-    @Test("a file is told to whoever checks files")
+    @Test("a list file is passed to the file validator")
     func checked() throws {
         var files: [ConfiguredFile] = []
         let yaml = Sample.backends("backends: {file: /x}")
@@ -67,7 +67,7 @@ struct BackendSourceTests {
         #expect(files == [.backends("/x")])
     }
 
-    @Test("a circle is found behind a list, too")
+    @Test("a proxy loop is detected after a list entry")
     func circle() throws {
         var warnings: [String] = []
         let yaml = Sample.backends("backends: [{srv: x}, a:1, 127.0.0.1:8080]")
@@ -91,7 +91,7 @@ extension ErrorTextTests {
         Fault(
             Sample.backends("backends: [{address: 10.0.0.1:1, addresses: one}]"),
             "7:49",
-            "pools.api.backends[0].addresses: only a host name has several; remove it"
+            "pools.api.backends[0].addresses: applies only to host names; remove it"
         ),
         Fault(
             Sample.backends("backends: [{address: a:1, addresses: two}]"),
@@ -101,24 +101,25 @@ extension ErrorTextTests {
         Fault(
             Sample.backends("backends: {srv: x, file: /x}"),
             "7:15",
-            "pools.api.backends: has srv and file; make an element of each"
+            "pools.api.backends: has srv and file; use a separate entry for each"
         ),
         Fault(
             Sample.backends("backends: [{address: a:1, file: /x}]"),
             "7:16",
-            "pools.api.backends[0]: has address and file; make an element of each"
+            "pools.api.backends[0]: has address and file; use a separate entry for each"
         ),
         Fault(
             Sample.backends("backends: {srv: x, name: y}"),
             "7:30",
-            "pools.api.backends.name: a list brings the names of its backends; remove it"
+            "pools.api.backends.name: a list names its own backends; remove it"
         ),
         Fault(
             Sample.backends("backends: {srv: \"x:80\"}"),
             "7:21",
             """
-            pools.api.backends.srv: must be the name of SRV records, such as _http._tcp.app.example, got "x:80"; leave the \
-            port out, the records say it
+            pools.api.backends.srv: must be the name of SRV records, such as \
+            _http._tcp.app.example, got "x:80"; omit the \
+            port; SRV records provide it
             """
         ),
         Fault(

@@ -37,7 +37,7 @@ import Testing
         let tls = try load(yaml("{auto: [[c.example, B.example, b.example], d.example, [d.example]]}")).listeners[0].tls
         #expect(tls?.automatic == ["b.example c.example", "d.example"])
         let long = (1...9).map { "\(String(repeating: "abcdefghi.", count: 20))n\($0).example" }.joined(separator: ", ")
-        #expect(failures(of: yaml("{auto: [[\(long)]]}")).joined().contains("order several"))
+        #expect(failures(of: yaml("{auto: [[\(long)]]}")).joined().contains("split them up"))
     }
 
     @Test func addressesMayHaveCertificates() throws {
@@ -67,9 +67,9 @@ import Testing
     }
 
     @Test(arguments: [
-        ("{auto: ['*.a.example']}", "{}", "can only be proved by DNS"),
-        ("{auto: [[a.example, '*.a.example']]}", "{}", "can only be proved by DNS"),
-        ("{auto: [203.0.113.7]}", "{dns: {exec: /hook}}", "cannot be proved by DNS"),
+        ("{auto: ['*.a.example']}", "{}", "requires the DNS challenge"),
+        ("{auto: [[a.example, '*.a.example']]}", "{}", "requires the DNS challenge"),
+        ("{auto: [203.0.113.7]}", "{dns: {exec: /hook}}", "cannot use the DNS challenge"),
         ("{auto: [localhost]}", "{}", "must be a host name such as www.example.com"),
         ("{auto: [127.0.0.1]}", "{}", "must be a host name such as www.example.com"),
         ("auto", "{email: me}", "must be an email address"),
@@ -77,7 +77,7 @@ import Testing
         ("auto", "{authority: zerossl}", "zerossl needs account"),
         ("auto", "{authority: {url: 'http://ca.example'}}", "must be a URL that begins with https://"),
         ("auto", "{challenge: http}", "http-01"),
-        ("auto", "{profile: ''}", "must be a profile of the authority"),
+        ("auto", "{profile: ''}", "must be an ACME profile name"),
         ("auto", "{challenge: http-01, dns: {exec: /hook}}", "exclude each other"),
         ("auto", "{dns: {}}", "the program that sets and removes TXT records"),
     ])
@@ -85,7 +85,7 @@ import Testing
         #expect(failures(of: yaml(tls, section)).joined().contains(text))
     }
 
-    /// Authorities come to ports 80 and 443; other ports may be mapped to them.
+    /// CAs connect to ports 80 and 443, which may be mapped to other ports.
     @Test(
         arguments: [
             ("127.0.0.1:80", "127.0.0.1:443", [.http, .tls]), ("127.0.0.1:8080", "127.0.0.1:8443", [.http, .tls]),

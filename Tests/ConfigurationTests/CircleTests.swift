@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Pools that lead back to their own listener.
+/// Pools that contain their own listener as a backend.
 @Suite struct CircleTests {
     private func warnings(address: String, backend: String, route: String = "pool: api", kind: String = "http") throws
         -> [String]
@@ -35,8 +35,8 @@ import Testing
     ])
     func aListenerBehindItselfIsWarnedOf(address: String, backend: String) throws {
         let expected = """
-            apus.yaml:8:31: warning: pools.api.backends[1]: is listeners.web itself, whose requests would come back for \
-            ever; give the address of a server behind this node
+            apus.yaml:8:31: warning: pools.api.backends[1]: is listeners.web itself, so requests would loop \
+            forever; give the address of a server behind this node
             """
         #expect(try warnings(address: address, backend: backend) == [expected])
         if !address.hasPrefix("unix") {

@@ -2,10 +2,10 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Limits on each client") struct ClientLimitTests {
+@Suite("Per-client limits") struct ClientLimitTests {
     private static let office = AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)
 
-    @Test("requests have them on listeners and routes, by any key")
+    @Test("HTTP listeners and routes support any key")
     func requests() throws {
         #expect(try load(Sample.minimal).listeners[0].clientLimit == nil)
         let plain = try load(Sample.listener("client_limit: {connections: 20}")).listeners[0]
@@ -17,7 +17,7 @@ import Testing
         #expect(rate?.except == [Self.office])
     }
 
-    @Test("connections and sessions have them by address", arguments: [("tcp", "connections"), ("udp", "sessions")])
+    @Test("TCP and UDP limits are keyed by address", arguments: [("tcp", "connections"), ("udp", "sessions")])
     func arrivals(kind: String, unit: String) throws {
         let listener = try load(
             Sample.listener(
@@ -31,7 +31,7 @@ import Testing
         #expect(listener.clientLimit == ClientLimit(connections: 5, except: [Self.office]))
     }
 
-    @Test("what is wrong is told", arguments: faults)
+    @Test("invalid settings are reported", arguments: faults)
     func fault(_ fault: Fault) { #expect(failures(of: fault.yaml) == [fault.error]) }
 
     static let faults = [
@@ -66,7 +66,7 @@ import Testing
         Fault(
             Sample.routes("- {respond: {status: 200}, client_limit: {connections: 5}}"),
             "8:48",
-            "listeners.web.routes[0].client_limit: has no effect with respond, which no backend sees; remove it"
+            "listeners.web.routes[0].client_limit: has no effect with respond, which uses no backend; remove it"
         ),
     ]
 }

@@ -48,7 +48,7 @@ import Testing
         cluster.advertise = .ip("10.0.0.5", port: 65_534)
         #expect(cluster.instanceMax == 2)
         #expect(cluster.forInstance(2).advertise == .ip("10.0.0.5", port: 65_535))
-        // Out of range does no more harm than a wrong address.
+        // An out-of-range instance clamps the port.
         #expect(cluster.forInstance(100).advertise == .ip("10.0.0.5", port: 65_535))
     }
 

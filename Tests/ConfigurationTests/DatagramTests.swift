@@ -27,7 +27,7 @@ import Testing
         #expect(try load(yaml).listeners[0].socket == "dns")
     }
 
-    /// A DNS server has both.
+    /// A DNS server listens on both UDP and TCP.
     @Test func onePortServesDatagramsAndConnections() throws {
         let both = Sample.address("0.0.0.0:53") + "  two: {address: 0.0.0.0:53, protocol: udp, pool: api}\n"
         #expect(try load(both).listeners.count == 2)

@@ -37,8 +37,8 @@ import Testing
         ),
         (
             "{listener: web, url: 'https://a:1'}",
-            "docker.url: must begin with http://, since there is no certificate to "
-                + "show to the engine; put a proxy before it"
+            "docker.url: must begin with http://, since Apus has no client "
+                + "certificate for the engine; use a socket proxy"
         ),
         ("{listener: web, url: 'http://a:1/v1'}", #"docker.url: must have no path; remove "/v1""#),
     ])

@@ -2,12 +2,12 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// A file and the one error it must have.
+/// A configuration and the single error that it must produce.
 struct Fault: CustomTestStringConvertible {
     var yaml: String
     var error: String
 
-    /// Makes a fault with the error at `LINE:COLUMN`, `PATH: MESSAGE`.
+    /// Expects the error `PATH: MESSAGE` at `LINE:COLUMN`.
     init(_ yaml: String, _ place: String, _ error: String) {
         self.yaml = yaml
         self.error = "apus.yaml:\(place): error: \(error)"

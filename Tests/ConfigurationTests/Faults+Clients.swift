@@ -11,7 +11,7 @@ extension ErrorTextTests {
             Sample.listener("trusted_fields: x-real-ip"),
             "8:21",
             """
-            listeners.web.trusted_fields: has no effect without trusted_proxies, since nobody else's fields are believed; \
+            listeners.web.trusted_fields: has no effect without trusted_proxies, since only their headers are trusted; \
             add them
             """
         ),
@@ -27,7 +27,7 @@ extension ErrorTextTests {
             Sample.listener("accept_proxy: [10.0.0.1/8]"),
             "8:20",
             """
-            listeners.web.accept_proxy[0]: must be \(expected), got "10.0.0.1/8"; bits behind the first 8 must be \
+            listeners.web.accept_proxy[0]: must be \(expected), got "10.0.0.1/8"; bits after the first 8 must be \
             zero: write 10.0.0.0/8
             """
         ),
@@ -35,7 +35,7 @@ extension ErrorTextTests {
             Sample.listener(#"trusted_proxies: ["2001:db8:1::/33"]"#),
             "8:23",
             """
-            listeners.web.trusted_proxies[0]: must be \(expected), got "2001:db8:1::/33"; bits behind the first 33 must \
+            listeners.web.trusted_proxies[0]: must be \(expected), got "2001:db8:1::/33"; bits after the first 33 must \
             be zero: write 2001:db8:0:0:0:0:0:0/33
             """
         ),
@@ -43,7 +43,7 @@ extension ErrorTextTests {
             Sample.listener("trusted_proxies: 10.0.0.0/33"),
             "8:22",
             """
-            listeners.web.trusted_proxies: must be \(expected), got "10.0.0.0/33"; the number behind the / is 0 to 32
+            listeners.web.trusted_proxies: must be \(expected), got "10.0.0.0/33"; the prefix length must be 0 to 32
             """
         ),
         Fault(
@@ -75,7 +75,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("protocol: h2", "send_proxy: v1"),
             "9:17",
-            "pools.api.send_proxy: a connection of h2 serves many clients; remove one of them"
+            "pools.api.send_proxy: an h2 connection serves many clients; remove one of them"
         ),
         Fault(
             Sample.pool("concurrent_streams: 5"),
@@ -89,7 +89,8 @@ extension ErrorTextTests {
             Sample.pool("sticky: {}"),
             "8:13",
             """
-            pools.api.sticky: needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the name of the application's
+            pools.api.sticky: needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the \
+            application's cookie name
             """
         ),
         Fault(
@@ -116,14 +117,14 @@ extension ErrorTextTests {
             Sample.pool("sticky: {cookie: {secure: false, same_site: none}}"),
             "8:49",
             """
-            pools.api.sticky.cookie.same_site: browsers take a cookie with none over TLS only; remove secure: false
+            pools.api.sticky.cookie.same_site: browsers require SameSite=None cookies to be Secure; remove secure: false
             """
         ),
         Fault(
             Sample.pool("sticky: {cookie: {name: __Host-a, domain: a.example}}"),
             "8:29",
             """
-            pools.api.sticky.cookie.name: browsers take a cookie __Host- with path / and over TLS alone; remove domain, \
+            pools.api.sticky.cookie.name: a __Host- cookie must be Secure, with path / and no domain; remove domain, \
             path and secure
             """
         ),
@@ -131,7 +132,7 @@ extension ErrorTextTests {
             Sample.pool("sticky: {cookie: {name: __Secure-a, secure: false}}"),
             "8:29",
             """
-            pools.api.sticky.cookie.name: browsers take a cookie __Secure- over TLS alone; remove secure: false
+            pools.api.sticky.cookie.name: a __Secure- cookie must be Secure; remove secure: false
             """
         ),
         Fault(

@@ -118,16 +118,16 @@ extension ErrorTextTests {
             Sample.root("cluster: {insecure: true, advertise: 0.0.0.0:7946}"),
             "8:38",
             """
-            cluster.advertise: "0.0.0.0:7946" is no address that others can reach; write the one they see, or \
-            leave it out
+            cluster.advertise: "0.0.0.0:7946" is not reachable by other members; use the address they see, or \
+            omit it
             """
         ),
         Fault(
             Sample.root(#"cluster: {insecure: true, advertise: "[::]:7946"}"#),
             "8:38",
             """
-            cluster.advertise: "[::]:7946" is no address that others can reach; write the one they see, or leave \
-            it out
+            cluster.advertise: "[::]:7946" is not reachable by other members; use the address they see, or omit \
+            it
             """
         ),
         Fault(

@@ -3,12 +3,12 @@ extension ErrorTextTests {
         Fault(
             Sample.listener("sessions: {}"),
             "8:15",
-            "listeners.web.sessions: only listeners with protocol: udp have it; remove it"
+            "listeners.web.sessions: applies only to listeners with protocol: udp; remove it"
         ),
         Fault(
             Sample.listener("protocol: udp", "limits: {}"),
             "9:13",
-            "listeners.web.limits: listeners with protocol: udp have none; remove it"
+            "listeners.web.limits: is not supported with protocol: udp; remove it"
         ),
         Fault(
             Sample.listener("protocol: udp", "timeouts: {head: 1s}"),
@@ -24,8 +24,8 @@ extension ErrorTextTests {
             Sample.listener("protocol: udp", "socket: dns"),
             "9:13",
             """
-            listeners.web.socket: is shared by all instances, which would each get a part of what a client says; give \
-            sessions.responses where each datagram stands for itself, or use an address alone
+            listeners.web.socket: is shared by all instances, which would each get some of a client's datagrams; set \
+            sessions.responses if datagrams are independent, or use only an address
             """
         ),
         Fault(
@@ -43,7 +43,7 @@ extension ErrorTextTests {
               dns: {address: 0.0.0.0:53, protocol: udp, pool: api}
             """,
             "4:51",
-            "listeners.dns.pool: api has tls and send_proxy, which datagrams cannot have; use a pool without"
+            "listeners.dns.pool: api has tls and send_proxy, which UDP does not support; use another pool"
         ),
         Fault(
             """
@@ -58,12 +58,12 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("health_check: {type: udp}"),
             "8:19",
-            "pools.api.health_check.send: required key is missing; what to ask a backend"
+            "pools.api.health_check.send: required key is missing; the datagram to send"
         ),
         Fault(
             Sample.pool("health_check: {send: a}"),
             "8:26",
-            "pools.api.health_check.send: only checks of type tcp and udp have it; remove it or add the type"
+            "pools.api.health_check.send: applies only to checks of type tcp and udp; remove it or add the type"
         ),
         Fault(
             Sample.pool("health_check: {type: udp, send: {hex: 0a1}}"),

@@ -8,7 +8,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("health_check: {service: shop.Orders}"),
             "8:29",
-            "pools.api.health_check.service: only checks of type grpc have it; remove it or add type: grpc"
+            "pools.api.health_check.service: applies only to checks of type grpc; remove it or add type: grpc"
         ),
         Fault(
             Sample.pool("health_check: {type: ping}"),
@@ -18,7 +18,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("health_check: {type: tcp, path: /}"),
             "8:37",
-            "pools.api.health_check.path: only checks of type http have it; remove it or the type"
+            "pools.api.health_check.path: applies only to checks of type http; remove it or the type"
         ),
         Fault(
             Sample.pool("health_check: {path: health}"),
@@ -57,7 +57,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("health_check: {method: get}"),
             "8:28",
-            "pools.api.health_check.method: must be a method such as GET or HEAD, got get; methods are in capitals: GET"
+            "pools.api.health_check.method: must be a method such as GET or HEAD, got get; methods are uppercase: GET"
         ),
         Fault(
             Sample.pool("health_check: {method: CONNECT}"),
@@ -67,33 +67,33 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("health_check: {type: tcp, headers: {a: b}}"),
             "8:40",
-            "pools.api.health_check.headers: only checks of type http have it; remove it or the type"
+            "pools.api.health_check.headers: applies only to checks of type http; remove it or the type"
         ),
         Fault(
             Sample.pool("health_check: {headers: {Host: a}}"),
             "8:30",
-            "pools.api.health_check.headers.Host: host has a key of its own, beside headers"
+            "pools.api.health_check.headers.Host: host cannot be set in headers; use the host key"
         ),
         Fault(
             Sample.pool("health_check: {headers: {Content-Length: 5}}"),
             "8:30",
             """
-            pools.api.health_check.headers.Content-Length: content-length belongs to the connection, not to the \
-            message, and is the node's to write; leave it out
+            pools.api.health_check.headers.Content-Length: content-length is a hop-by-hop or framing header \
+            and is set by Apus; leave it out
             """
         ),
         Fault(
             Sample.pool(#"health_check: {headers: {a: "b\r\nc: d"}}"#),
             "8:33",
             """
-            pools.api.health_check.headers.a: a header value is visible ASCII, without line breaks and control \
-            characters; encode what is not
+            pools.api.health_check.headers.a: a header value must be visible ASCII, without line breaks or \
+            control characters; encode the rest
             """
         ),
         Fault(
             Sample.pool("health_check: {method: HEAD, expect: ok}"),
             "8:42",
-            "pools.api.health_check.expect: an answer to HEAD has no body; remove it or the method"
+            "pools.api.health_check.expect: a response to HEAD has no body; remove it or the method"
         ),
         Fault(
             Sample.pool("health_check: {expect: {regex: (}}"),

@@ -183,8 +183,8 @@ extension ErrorTextTests {
             Sample.address(#""[::g]:80""#),
             "6:14",
             """
-            listeners.web.address: must be an IP address with a port, or unix:PATH, got "[::g]:80"; what stands \
-            between [ and ] is no IPv6 address
+            listeners.web.address: must be an IP address with a port, or unix:PATH, got "[::g]:80"; the text in \
+            brackets is not an IPv6 address
             """
         ),
         Fault(

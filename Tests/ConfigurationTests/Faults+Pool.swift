@@ -29,7 +29,7 @@ extension ErrorTextTests {
             Sample.pool("algorithm: maglev", "hash_key: host"),
             "9:15",
             "pools.api.hash_key: must be client_ip, path, {header: NAME}, {cookie: NAME}"
-                + #" or a text such as "${client_ip} ${host}", got host; write "${host}""#
+                + #" or a template such as "${client_ip} ${host}", got host; write "${host}""#
         ),
         Fault(
             Sample.pool("algorithm: maglev", "hash_key: {header: a, cookie: b}"),
@@ -97,7 +97,7 @@ extension ErrorTextTests {
             pools.other: must be a mapping with the keys algorithm, hash_key, backends, health_check, \
             passive_health, keepalive, timeouts, queue, critical, slow_start, panic_threshold, sticky, send_proxy, tls, \
             protocol, concurrent_streams, retries, max_connections, on_down, drain_deadline, abort_on_close, \
-            request_buffering, got nothing; indent what belongs to it, or remove the key
+            request_buffering, got nothing; indent its contents, or remove the key
             """
         ),
     ]
@@ -171,14 +171,14 @@ extension ErrorTextTests {
             Sample.backends(#"backends: ["[fe80::1%]:80"]"#),
             "7:16",
             """
-            pools.api.backends[0]: must be HOST:PORT or unix:PATH, got "[fe80::1%]:80"; what stands between [ \
-            and ] is no IPv6 address
+            pools.api.backends[0]: must be HOST:PORT or unix:PATH, got "[fe80::1%]:80"; the text in brackets \
+            is not an IPv6 address
             """
         ),
         Fault(
             Sample.backends(#"backends: ["-a:80"]"#),
             "7:16",
-            #"pools.api.backends[0]: must be HOST:PORT or unix:PATH, got "-a:80"; "-a" is no host name"#
+            #"pools.api.backends[0]: must be HOST:PORT or unix:PATH, got "-a:80"; "-a" is not a valid host name"#
         ),
         Fault(
             Sample.backends("backends: [10.0.0.1:80, 10.0.0.1:80]"),
@@ -188,7 +188,7 @@ extension ErrorTextTests {
         Fault(
             Sample.backends("backends: [{name: a, address: 10.0.0.1:80}, {name: a, address: 10.0.0.2:80}]"),
             "7:49",
-            #"pools.api.backends[1]: pools.api.backends[0] has the same name "a"; give each a name of its own"#
+            #"pools.api.backends[1]: pools.api.backends[0] has the same name "a"; give each a unique name"#
         ),
         Fault(
             Sample.backends("backends: [{weight: 0, address: 10.0.0.1:80}]"),

@@ -14,7 +14,7 @@ extension ErrorTextTests {
             Sample.routes("- match: {}"),
             "8:9",
             """
-            listeners.web.routes[0].pool: required key is missing; where the route leads, unless it has pools, \
+            listeners.web.routes[0].pool: required key is missing; the route's target, unless it has pools, \
             redirect, respond or files
             """
         ),
@@ -26,25 +26,25 @@ extension ErrorTextTests {
         Fault(
             Sample.routes("- files: /"),
             "8:16",
-            "listeners.web.routes[0].files: would show all files of the host; name the folder that is meant for clients"
+            "listeners.web.routes[0].files: would expose all files on the host; name the directory to serve"
         ),
         Fault(
             Sample.routes("- files: www"),
             "8:16",
-            "listeners.web.routes[0].files: must be the absolute path of a folder, got www"
+            "listeners.web.routes[0].files: must be the absolute path of a directory, got www"
         ),
         Fault(
             Sample.routes("- files: {folder: /srv, try: [index.html]}"),
             "8:37",
             """
-            listeners.web.routes[0].files.try[0]: must be a path below the folder such as ${path}, ${path}.html or \
+            listeners.web.routes[0].files.try[0]: must be a path below the directory such as ${path}, ${path}.html or \
             /index.html, got index.html
             """
         ),
         Fault(
             Sample.routes("- {files: /srv, mirror: {pool: api}}"),
             "8:31",
-            "listeners.web.routes[0].mirror: has no effect with files, which no backend sees; remove it"
+            "listeners.web.routes[0].mirror: has no effect with files, which uses no backend; remove it"
         ),
         Fault(
             Sample.routes("- {pool: api, weight: 1}"),
@@ -96,24 +96,25 @@ extension ErrorTextTests {
             Sample.routes("- {match: {path: /a?b=1}, pool: api}"),
             "8:24",
             """
-            listeners.web.routes[0].match.path: must be a path such as /v1, got "/a?b=1"; ? and # are no part of\
-             a path; what follows a ? has the key query
+            listeners.web.routes[0].match.path: must be a path such as /v1, got "/a?b=1"; a path cannot contain \
+            ? or #; use the query key for parameters
             """
         ),
         Fault(
             Sample.routes("- {match: {path_prefix: /a/../b}, pool: api}"),
             "8:31",
             """
-            listeners.web.routes[0].match.path_prefix: must be a path such as /v1, got "/a/../b"; routes see paths without \
-            segments . and ..; write the path that they lead to
+            listeners.web.routes[0].match.path_prefix: must be a path such as /v1, got "/a/../b"; \
+            routes match normalized \
+            paths; write the path without . and .. segments
             """
         ),
         Fault(
             Sample.routes("- {match: {path_prefix: /ä}, pool: api}"),
             "8:31",
             """
-            listeners.web.routes[0].match.path_prefix: must be a path such as /v1, got "/ä"; write spaces and \
-            what is not ASCII percent-encoded, as requests do
+            listeners.web.routes[0].match.path_prefix: must be a path such as /v1, got "/ä"; percent-encode \
+            spaces and non-ASCII characters
             """
         ),
         Fault(
@@ -263,7 +264,7 @@ extension ErrorTextTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            "a.*.b"; * stands only at the beginning, as in "*.example.com"
+            "a.*.b"; * is allowed only at the beginning, as in "*.example.com"
             """
         ),
         Fault(
@@ -319,7 +320,7 @@ extension ErrorTextTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            "[::x]"; it is no IPv6 address
+            "[::x]"; invalid IPv6 address
             """
         ),
         Fault(

@@ -27,7 +27,7 @@ extension ErrorTextTests {
         fault(
             "- redirect: {}",
             19,
-            ".redirect: leads back to where it came from; give it a scheme, host, port, path, path_prefix or query"
+            ".redirect: redirects to the same URL; give it a scheme, host, port, path, path_prefix or query"
         ),
         fault("- redirect: {scheme: ftp}", 28, ".redirect.scheme: must be http or https, got ftp"),
         fault(
@@ -54,28 +54,28 @@ extension ErrorTextTests {
             #"- redirect: {path: "/a\r\nX: y"}"#,
             26,
             """
-            .redirect.path: must be a path such as /v1, got "/aU+000DU+000AX: y"; write spaces and what is not ASCII \
-            percent-encoded, as requests do
+            .redirect.path: must be a path such as /v1, got "/aU+000DU+000AX: y"; percent-encode spaces and \
+            non-ASCII characters
             """
         ),
         fault("- respond: {status: 101}", 27, ".respond.status: must be 200 to 599, got 101"),
         fault(
             "- respond: {status: 204, body: x}",
             38,
-            ".respond.body: an answer of status 204 has no body; remove it, or use another status"
+            ".respond.body: a 204 response has no body; remove it, or use another status"
         ),
         fault(
             "- respond: {headers: {content-length: 5}}",
             29,
             """
-            .respond.headers.content-length: content-length belongs to the connection, not to the message, and is the \
-            node's to write; leave it out
+            .respond.headers.content-length: content-length is a hop-by-hop or framing header and is set \
+            by Apus; leave it out
             """
         ),
         fault(
             "- {respond: {}, rewrite: {path: /a}}",
             32,
-            ".rewrite: has no effect with respond, which no backend sees; remove it"
+            ".rewrite: has no effect with respond, which uses no backend; remove it"
         ),
     ]
 
@@ -84,8 +84,8 @@ extension ErrorTextTests {
             #"- {pool: api, request_headers: {set: {x-a: "a\r\nb"}}}"#,
             50,
             """
-            .request_headers.set.x-a: a header value is visible ASCII, without line breaks and control characters; \
-            encode what is not
+            .request_headers.set.x-a: a header value must be visible ASCII, without line breaks or control \
+            characters; encode the rest
             """
         ),
         fault(
@@ -102,27 +102,27 @@ extension ErrorTextTests {
             "- {pool: api, response_headers: {remove: [Transfer-Encoding]}}",
             49,
             """
-            .response_headers.remove[0]: transfer-encoding belongs to the connection, not to the message, and is the \
-            node's to write; leave it out
+            .response_headers.remove[0]: transfer-encoding is a hop-by-hop or framing header and is set \
+            by Apus; leave it out
             """
         ),
         fault(
             "- {pool: api, request_headers: {set: {a: b}, remove: [A]}}",
             61,
             """
-            .request_headers.remove[0]: is set or added as well; fields under set replace what is there, so leave it \
-            out here
+            .request_headers.remove[0]: is set or added as well; set already replaces existing headers, so omit it \
+            here
             """
         ),
         fault(
             #"- {pool: api, request_headers: {add: {a: " b"}}}"#,
             48,
-            ".request_headers.add.a: spaces around a header value do not arrive; remove them"
+            ".request_headers.add.a: spaces around a header value are stripped in transit; remove them"
         ),
         fault(
             "- {pool: api, response_headers: {}}",
             39,
-            ".response_headers: changes nothing; give it set, add or remove, or take it away"
+            ".response_headers: changes nothing; give it set, add or remove, or delete it"
         ),
         fault(
             "- {pool: api, rewrite: {host: a:b}}",
@@ -150,7 +150,7 @@ extension ErrorTextTests {
             32,
             ".timeouts.connect: unknown key; known keys are response, idle, body, tunnel"
         ),
-        fault("- {pool: api, upgrades: h2c}", 31, ".upgrades: h2c would carry requests past the routes; remove it"),
+        fault("- {pool: api, upgrades: h2c}", 31, ".upgrades: h2c would let requests bypass the routes; remove it"),
         fault("- {pool: api, upgrades: [a/1, A/1]}", 37, #".upgrades[1]: "A/1" is listed twice; keep one"#),
         fault("- {pool: api, upgrades: [off]}", 32, ".upgrades[0]: must be a protocol such as websocket, got off"),
         fault(

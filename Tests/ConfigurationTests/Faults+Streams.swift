@@ -10,12 +10,12 @@ extension ErrorTextTests {
         Fault(
             listener("pool: api", "limits: {body_size: 1MiB}"),
             "9:13",
-            "listeners.db.limits: only listeners with protocol: http have it; remove it"
+            "listeners.db.limits: applies only to listeners with protocol: http; remove it"
         ),
         Fault(
             listener("pool: api", "trusted_proxies: [10.0.0.0/8]"),
             "9:22",
-            "listeners.db.trusted_proxies: only listeners with protocol: http have it; remove it"
+            "listeners.db.trusted_proxies: applies only to listeners with protocol: http; remove it"
         ),
         Fault(
             listener("pool: api", "timeouts: {body: 1s}"),
@@ -53,23 +53,23 @@ extension ErrorTextTests {
         Fault(
             listener("routes:", "- match: {sni: a.example}"),
             "9:7",
-            "listeners.db.routes[0].pool: required key is missing; where the route leads"
+            "listeners.db.routes[0].pool: required key is missing; the route's target"
         ),
         Fault(Sample.pool("on_down: drop"), "8:14", "pools.api.on_down: must be keep or close, got drop"),
         Fault(
             Sample.pool("health_check: {type: tcp, send: PING}"),
             "8:37",
-            "pools.api.health_check.send: needs expect: what a healthy backend answers"
+            "pools.api.health_check.send: needs expect: the response of a healthy backend"
         ),
         Fault(
             Sample.pool("health_check: {type: grpc, expect: PONG}", "protocol: h2"),
             "8:40",
-            "pools.api.health_check.expect: only checks of type http, tcp and udp have it; remove it or add the type"
+            "pools.api.health_check.expect: applies only to checks of type http, tcp and udp; remove it or add the type"
         ),
         Fault(
             Sample.backends("backends: [unix:/run/app.sock]", "health_check: {port: 8081}"),
             "8:19",
-            #"pools.api.health_check: "unix:/run/app.sock" has no other port; remove port"#
+            #"pools.api.health_check: "unix:/run/app.sock" is a Unix socket; remove port"#
         ),
     ]
 }

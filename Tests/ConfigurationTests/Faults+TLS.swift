@@ -29,8 +29,8 @@ extension ErrorTextTests {
         Fault(
             Sample.listener("tls: {certificates: [{key: /a.key}]}"),
             "8:26",
-            "listeners.web.tls.certificates[0].certificate: required key is missing; the file of the certificate and "
-                + "those that lead to its authority"
+            "listeners.web.tls.certificates[0].certificate: required key is missing; the file with the certificate "
+                + "and its intermediates"
         ),
         Fault(
             Sample.listener("tls: {certificates: [{certificate: /a.pem, key: a.key}]}"),
@@ -50,8 +50,8 @@ extension ErrorTextTests {
         Fault(
             listener("client_certificates: {mode: optional}"),
             "8:56",
-            "listeners.web.tls.client_certificates.ca: required key is missing; the file of the authorities that sign "
-                + "clients' certificates"
+            "listeners.web.tls.client_certificates.ca: required key is missing; the CA file that verifies client "
+                + "certificates"
         ),
         Fault(
             listener("client_certificates: {ca: /ca.pem, mode: option}"),
@@ -77,7 +77,8 @@ extension ErrorTextTests {
         Fault(
             listener("alpn: [h2]"),
             "8:10",
-            "listeners.web.tls: alpn is for listeners with protocol: tcp; remove it, and say http2: false for HTTP/1.1 alone"
+            "listeners.web.tls: alpn is for listeners with protocol: tcp; remove it, and set http2: "
+                + "false for HTTP/1.1 only"
         ),
     ]
 
@@ -85,7 +86,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("protocol: auto"),
             "8:15",
-            "pools.api.protocol: auto is agreed on in TLS; add tls, or say http1 or h2"
+            "pools.api.protocol: auto is negotiated by ALPN; add tls, or use http1 or h2"
         ),
         Fault(
             Sample.pool("tls: {server_name: 10.0.0.1}"),
@@ -105,7 +106,7 @@ extension ErrorTextTests {
         Fault(
             Sample.pool("tls: {verify: false, ca: /ca.pem}"),
             "8:30",
-            "pools.api.tls.ca: verify: false asks no authority; remove one of them"
+            "pools.api.tls.ca: is unused with verify: false; remove one of them"
         ),
         Fault(
             Sample.backends("backends: [\"unix:/run/a.sock\"]", "tls: {}"),

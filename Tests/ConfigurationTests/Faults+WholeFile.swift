@@ -20,7 +20,7 @@ extension ErrorTextTests {
             "8:6",
             """
             node: must be a mapping with the keys name, host, zone, threads, state_directory, max_connections, \
-            max_requests, max_memory, got nothing; indent what belongs to it, or remove the key
+            max_requests, max_memory, got nothing; indent its contents, or remove the key
             """
         ),
         Fault(
@@ -73,7 +73,8 @@ extension ErrorTextTests {
         Fault(
             Sample.root("health: {}"),
             "8:9",
-            "health.address: required key is missing; where the layer 4 front probes this node, such as 0.0.0.0:9902"
+            "health.address: required key is missing; where the layer 4 load balancer probes this "
+                + "node, such as 0.0.0.0:9902"
         ),
         Fault(Sample.root("health: off"), "8:9", "health: must be a mapping with the keys socket, address, got off"),
         Fault(Sample.root("admin: on"), "8:8", "admin: must be off or a mapping with the key address, got on"),
@@ -88,7 +89,7 @@ extension ErrorTextTests {
         Fault(
             Sample.root("admin: {}"),
             "8:8",
-            "admin.address: required key is missing; where the admin API answers, such as 127.0.0.1:9901"
+            "admin.address: required key is missing; where the admin API listens, such as 127.0.0.1:9901"
         ),
         Fault(
             Sample.root("health: {address: 0.0.0.0:8080}"),

@@ -12,7 +12,7 @@ import Testing
             "pools:\n", "listeners:\n", "pool: api\n", "1m30s", "\u{A0}", "“", "---\n", "...\n", "|\n  ", "? ",
         ]
 
-    /// A valid file with some changes; among them lines that come to stand elsewhere.
+    /// A valid file with random mutations, including moved lines.
     private static func file(_ maker: inout InputMaker) -> [UInt8] {
         var text = Array(Example.text.utf8)
         if maker.chance(20) {
@@ -23,7 +23,7 @@ import Testing
         return maker.mutated(text, changes: 5, pieces: Self.pieces)
     }
 
-    /// What came of a file.
+    /// The result of loading a file.
     private enum Outcome: Equatable {
         case loaded(Configuration)
         case refused([ConfigurationError])
@@ -68,7 +68,7 @@ import Testing
 
     @Test func howAFileWasSavedMakesNoDifference() async throws {
         try await tryInputs(150) { maker in
-            // Text that begins with zeros or a mark says by that how it was saved.
+            // Leading NULs or a BOM would change the detected encoding.
             guard let text = String(validating: Self.file(&maker), as: UTF8.self), !text.unicodeScalars.contains("\r"),
                 !text.unicodeScalars.contains("\0"), !text.unicodeScalars.contains("\u{FEFF}")
             else { return }

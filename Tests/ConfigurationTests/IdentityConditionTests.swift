@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Conditions on what is proven only when the route is known are told.
+/// Warnings for conditions on identity headers, which are set only after routing.
 @Suite struct IdentityConditionTests {
     private func warnings(_ match: String, access: String) throws -> [String] {
         var warnings: [String] = []
@@ -33,15 +33,15 @@ import Testing
         let found = try warnings("path: /a, headers: {X-User: root}", access: Self.passwords)
         #expect(
             found == [
-                "a.yaml:9:46: warning: listeners.web.routes[0].match.headers.X-User: never matches, since x-user says who "
-                    + "got in, which is not known before the route is; let the route choose the pool by it: "
+                "a.yaml:9:46: warning: listeners.web.routes[0].match.headers.X-User: never matches, since x-user is an "
+                    + "identity header, which is only set after routing; choose the pool with a map instead: "
                     + "pool: \"${map:NAME}\""
             ]
         )
         let absent = try warnings("headers: {x-user: {present: false}}", access: Self.passwords)
         #expect(absent.count == 1 && absent[0].contains("matches every request, since x-user"))
         let map = try warnings("maps: {of_user: a}", access: Self.passwords)
-        #expect(map.count == 1 && map[0].contains("match.maps.of_user: the map looks up who the client is"))
+        #expect(map.count == 1 && map[0].contains("match.maps.of_user: the map looks up the client's identity"))
         #expect(map.allSatisfy { $0.hasSuffix("pool: \"${map:of_user}\"") })
     }
 

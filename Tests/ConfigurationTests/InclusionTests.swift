@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Files and an environment that exist in a test only.
+/// In-memory files and environment variables.
 struct FakeHost: Surroundings {
     var files: [String: String] = [:]
     var variables: [String: String] = [:]
@@ -13,7 +13,7 @@ struct FakeHost: Surroundings {
         return Array(text.utf8)
     }
 
-    /// Knows `*` in the last part only; in no order, as some file systems have none.
+    /// Supports `*` only in the last component, and returns unsorted results like some file systems.
     func paths(matching pattern: String) -> [String] {
         let parts = pattern.split(separator: "*", omittingEmptySubsequences: false)
         return files.keys.filter { path in
@@ -39,7 +39,7 @@ struct FakeHost: Surroundings {
         )
     }
 
-    /// The errors of one of the files, each as it is shown; empty when it loads.
+    /// The formatted errors of a file; empty if it loads.
     func failures(of path: String) -> [String] {
         do throws(ConfigurationErrors) {
             _ = try load(path)
@@ -105,21 +105,21 @@ struct FakeHost: Surroundings {
         #expect(
             circle.failures(of: "/etc/apus.yaml") == [
                 "/etc/conf.d/1.yaml:1:10: error: include: /etc/./apus.yaml is the configuration itself; "
-                    + "include each file once, such as those of a folder: conf.d/*.yaml"
+                    + "include each file once, for example with conf.d/*.yaml"
             ]
         )
         let itself = FakeHost(files: ["apus.yaml": "include: \"*.yaml\"\n" + Sample.minimal])
         #expect(
             itself.failures(of: "apus.yaml") == [
-                "apus.yaml:1:10: error: include: apus.yaml is the configuration itself; include each file once, such as "
-                    + "those of a folder: conf.d/*.yaml"
+                "apus.yaml:1:10: error: include: apus.yaml is the configuration itself; include each file once, for "
+                    + "example with conf.d/*.yaml"
             ]
         )
         let twice = FakeHost(files: ["apus.yaml": "include: [b.yaml, \"b*\"]\n" + Sample.minimal, "b.yaml": ""])
         #expect(
             twice.failures(of: "apus.yaml") == [
                 "apus.yaml:1:19: error: include[1]: b.yaml is included already at apus.yaml:1; include each file once, "
-                    + "such as those of a folder: conf.d/*.yaml"
+                    + "for example with conf.d/*.yaml"
             ]
         )
     }

@@ -60,7 +60,7 @@ import Testing
         let place = "/etc/apus.yaml:8:14: error: node.name: "
         #expect(
             failure("${env:NONE}") == [
-                place + "the environment has no NONE; set it, or write ${env:NONE|VALUE} with a value for that case"
+                place + "environment variable NONE is not set; set it, or write ${env:NONE|VALUE} to give a default"
             ]
         )
         #expect(failure("${file:none}") == [place + "/etc/none cannot be read: No such file or directory"])
@@ -69,12 +69,12 @@ import Testing
         #expect(
             failure("${env:TEMPLATE}") == [
                 place
-                    + "the text of TEMPLATE has a name in ${}, which would stand for something of a request; remove it"
+                    + "the text of TEMPLATE contains ${}, which would be expanded as a request variable; remove it"
             ]
         )
         #expect(
             failure("${file:token}") == [
-                place + "may be shown to others, so it takes no text of ${file:PATH}; write it out, or use ${env:NAME}"
+                place + "is not kept secret, so it cannot use ${file:PATH}; write it out, or use ${env:NAME}"
             ]
         )
     }

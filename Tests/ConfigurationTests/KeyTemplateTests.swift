@@ -19,12 +19,12 @@ import Testing
     }
 
     @Test(arguments: [
-        ("${hots}", #""${hots}" is no name; did you mean "host"?"#),
-        ("a ${1}", "${1} has a value only in what a route changes; remove it"),
-        ("${request_id}", "${request_id} is another one for each request; remove it"),
+        ("${hots}", #""${hots}" is not a known variable; did you mean "host"?"#),
+        ("a ${1}", "${1} is available only in route actions; remove it"),
+        ("${request_id}", "${request_id} differs for each request; remove it"),
         (
             "$binary_remote_addr",
-            #"must be client_ip, path, {header: NAME}, {cookie: NAME} or a text such as "${client_ip} ${host}", "#
+            #"must be client_ip, path, {header: NAME}, {cookie: NAME} or a template such as "${client_ip} ${host}", "#
                 + #"got "$binary_remote_addr"; write ${client_ip} for $binary_remote_addr"#
         ),
     ])

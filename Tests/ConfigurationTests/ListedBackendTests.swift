@@ -2,8 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Files that are lists of backends.
-@Suite("Files with lists of backends")
+@Suite("Backend list files")
 struct ListedBackendTests {
     private func read(_ text: String) -> [String] {
         do throws(ConfigurationErrors) {
@@ -21,7 +20,7 @@ struct ListedBackendTests {
     }
 
     @Test(
-        "a list is as in the configuration, in YAML or JSON",
+        "entries use the configuration's syntax, in YAML or JSON",
         arguments: [
             "- 10.0.0.1:80\n- {address: \"app:80\", name: a, weight: 2, max_connections: 3, zone: z, backup: true}\n",
             #"["10.0.0.1:80",{"address":"app:80","name":"a","weight":2,"max_connections":3,"zone":"z","backup":true}]"#,
@@ -33,7 +32,7 @@ struct ListedBackendTests {
         #expect(read(text) == ["10.0.0.1:80 10.0.0.1:80", "a app:80 weight 2 max 3 zone z backup 1"])
     }
 
-    @Test("a list is as Prometheus' file_sd has it")
+    @Test("Prometheus file_sd groups are accepted")
     func groups() {
         let text = """
             [
@@ -49,7 +48,7 @@ struct ListedBackendTests {
     }
 
     @Test(
-        "lines that are only addresses come to the same with and without YAML",
+        "the fast path gives the same result as the YAML parser",
         arguments: [
             ("- 10.0.0.1:80\n- 255.0.255.1:65535\n\n- 1.2.3.4:1", true), ("- 10.0.0.1:80\r\n", false),
             ("- 10.0.0.1:80\n- app:80\n", false), ("- 10.0.0.01:80\n", false), ("- 10.0.0.256:80\n", false),
@@ -61,23 +60,23 @@ struct ListedBackendTests {
     )
     func lines(text: String, isPlain: Bool) {
         #expect((ListedBackend.lines(of: Array(text.utf8)) != nil) == isPlain)
-        // With the comment it is YAML.
+        // The comment forces the YAML parser.
         #expect(read(text).map(Self.withoutLine) == read("# ours\n" + text).map(Self.withoutLine))
     }
 
-    /// An error without its place.
+    /// An error without its location.
     private static func withoutLine(_ text: String) -> String {
         text.firstRange(of: "error:").map { String(text[$0.lowerBound...]) } ?? text
     }
 
-    @Test("a list may say that there is nothing, and an address may be there twice")
+    @Test("a list may be empty or repeat an address")
     func unusual() {
         #expect(read("[]\n") == [])
         #expect(read("[a:1, a:1]").count == 2)
     }
 
     @Test(
-        "what is no list is told with its place and a remedy",
+        "errors include a location and a remedy",
         arguments: [
             ("", "1:1: error: is empty; write a list of backends, such as [\"10.0.1.10:8000\"], or [] for none"),
             (
@@ -96,7 +95,7 @@ struct ListedBackendTests {
                 "1:13: error: [0].targets[0]: must be HOST:PORT or unix:PATH, got a; a host and a port"
             ),
             (#"[{"targets": ["10.0.0.1:80", "10."#, "1:30: error: not valid YAML: "),
-            ("- a:1\u{0}", "1:6: error: holds the control character U+0000; remove it"),
+            ("- a:1\u{0}", "1:6: error: contains the control character U+0000; remove it"),
         ]
     )
     func bad(text: String, error: String) {
@@ -104,7 +103,7 @@ struct ListedBackendTests {
         #expect(found.first?.hasPrefix("web.yaml:\(error)") == true, "got \(found)")
     }
 
-    @Test("a list has as many backends as a pool may have")
+    @Test("a list has the same size limit as a pool")
     func limit() {
         func list(_ count: Int) -> String { "[\((1...count).map { "a:\($0)" }.joined(separator: ","))]" }
         #expect(read(list(4_096)).count == 4_096)
@@ -115,7 +114,7 @@ struct ListedBackendTests {
         #expect(read(String(repeating: "#", count: 1 << 20 + 1)).first?.contains("must be at most 1 MiB") == true)
     }
 
-    @Test("what a backend does not say is said where the list is named")
+    @Test("unset values come from the pool's list entry")
     func defaults() {
         var template = Pool.Backend.template
         (template.weight, template.maxConnections, template.zone) = (5, 7, "z")

@@ -71,12 +71,12 @@ import Testing
     }
 
     @Test(arguments: [
-        ("{format: json}", "log.access.to: required key is missing; where lines go, such as stdout or"),
+        ("{format: json}", "log.access.to: required key is missing; the log destination, such as stdout or"),
         ("{to: access.log}", "log.access.to: must be off, stdout, syslog or the absolute path of"),
         ("{to: stdout, format: jsn}", #"${client_ip} ${status}, got jsn; did you mean "json"?"#),
         ("{to: stdout, format: $remote_addr $status}", "; write ${status} for $status"),
-        ("{to: stdout, format: \"${statsu}\"}", #""${statsu}" is no name; did you mean "status"?"#),
-        ("{to: stdout, format: \"${1}\"}", "${1} has a value in routes only; remove it"),
+        ("{to: stdout, format: \"${statsu}\"}", #""${statsu}" is not a known variable; did you mean "status"?"#),
+        ("{to: stdout, format: \"${1}\"}", "${1} is available only in routes; remove it"),
         ("{to: stdout, format: \"${path}\\n${path}\"}", "must be one line without control characters but tabs"),
         ("{to: stdout, form: json}", "log.access.form: unknown key; did you mean \"format\"?"),
     ])

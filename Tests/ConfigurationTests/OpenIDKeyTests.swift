@@ -2,11 +2,11 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("The keys of openid")
+@Suite("OIDC settings")
 struct OpenIDKeyTests {
     private static let client = "issuer: \"https://login.example\", client_id: site"
 
-    @Test("a route has the listener's client, and what it does not name itself")
+    @Test("a route inherits the listener's client and unset values")
     func levels() throws {
         let yaml = """
             pools: {api: {backends: ["10.0.0.1:80"]}}
@@ -33,13 +33,13 @@ struct OpenIDKeyTests {
     }
 
     @Test(
-        "what is wrong is told with its remedy",
+        "errors include a remedy",
         arguments: [
             ("openid: {client_id: site}", "required key is missing; the provider's URL"),
-            ("openid: {issuer: \"https://a.example\"}", "the name that the provider has for this site"),
+            ("openid: {issuer: \"https://a.example\"}", "the client ID registered with the provider"),
             ("openid: {issuer: \"http://a.example\", client_id: a}", "must begin with https://"),
-            ("openid: {issuer: \"https://a.example/.well-known/x\", client_id: a}", "must be the issuer alone"),
-            ("openid: {\(client), allow: {}}", "would let everybody in"),
+            ("openid: {issuer: \"https://a.example/.well-known/x\", client_id: a}", "must be just the issuer URL"),
+            ("openid: {\(client), allow: {}}", "would allow every user"),
             ("openid: {\(client), allow: []}", "a list of conditions"),
             ("openid: {\(client), allow: {groups: []}}", "a list of groups"),
             ("openid: {\(client), allow: {groups: }}", "a list of groups"),

@@ -2,16 +2,16 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// What an object outside of the file may not say, since others write it.
+/// Settings that fragments may not use, since their authors are untrusted.
 @Suite struct PartRightsTests {
-    /// The faults of a part whose pool and route have these keys.
+    /// The errors of a fragment whose pool and route have these keys.
     private func faults(pool: String = "backends: [10.1.0.1:80]", route: String = "pool: app") throws -> [String] {
         let file = try load(Sample.minimal + "docker: {listener: web}\n")
         let yaml = "{pools: {app: {\(pool)}}, listeners: {web: {routes: [{match: {host: a.test}, \(route)}]}}}"
         var merger = PartMerger()
         let part = try ConfigurationPart("container a", yaml: yaml)
         let (whole, faults) = merger.join(PartTable([part]), to: file, checkRegex: { _ in nil }) { file in
-            // Whether a file is there is nobody's business but the host's.
+            // A fragment must not learn whether a file exists.
             Issue.record("\(file) is looked at")
             return []
         }

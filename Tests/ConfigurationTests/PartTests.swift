@@ -2,9 +2,9 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// What objects outside of the file add to it.
+/// Merging fragments into the static configuration.
 @Suite struct PartTests {
-    /// A file whose listener `web` is open for containers, with these routes of its own.
+    /// A configuration whose listener `web` has these static routes and accepts container routes.
     private func file(_ routes: String = "", listener: String = "") throws -> Configuration {
         try load(
             """
@@ -19,7 +19,7 @@ import Testing
         )
     }
 
-    /// A part of the container `NAME` with one pool `app` and these routes.
+    /// A fragment of the container `NAME` with one pool `app` and these routes.
     private func part(_ name: String, created: Int = 0, pool: String = "", routes: String...) throws
         -> ConfigurationPart
     {
@@ -41,7 +41,7 @@ import Testing
         return (configuration, faults.map(\.description))
     }
 
-    /// The routes of `web`, each as its hosts and path and the pool or status that it leads to.
+    /// The routes of `web`, each as its hosts, path and target pool or status.
     private func routes(of configuration: Configuration) -> [String] {
         configuration.listeners[0].allRoutes.map { route in
             let hosts = route.match.hosts.map { host in
@@ -138,7 +138,7 @@ import Testing
         #expect(routes(of: whole) == ["*.test app@wide", " app@a", " app@b", " app@rest"])
         #expect(
             faults == [
-                "container copy: error: every host like a[0-9]+ belongs to container a, which was there first; "
+                "container copy: error: every host like a[0-9]+ already belongs to container a; "
                     + "change one of them"
             ]
         )
@@ -174,7 +174,7 @@ import Testing
             routes: "{match: {host: [b.test, c.test], path_prefix: /, methods: GET}, pool: app}",
             "{match: {host: b.test, path: /x}, pool: app}"
         )
-        let fault = "container new: error: b.test belongs to container old, which was there first; change one of them"
+        let fault = "container new: error: b.test already belongs to container old; change one of them"
         for parts in [[old, new], [new, old]] {
             let (whole, faults) = join(parts[0], parts[1], to: try file())
             #expect(faults == [fault])
@@ -194,7 +194,7 @@ import Testing
             ),
             to: file
         )
-        let reason = "belongs to the node's own configuration, which was there first; change one of them"
+        let reason = "already belongs to the node's own configuration; change one of them"
         #expect(
             faults == ["container a: error: a.test with the path /x \(reason)", "container a: error: a.test \(reason)"]
         )
@@ -258,7 +258,7 @@ import Testing
         #expect(whole == file)
         #expect(
             faults == [
-                "container a: error: listeners.inner: this listener takes no routes from here; those that do are web"
+                "container a: error: listeners.inner: this listener accepts no routes from this source; use one of: web"
             ]
         )
     }
@@ -276,7 +276,7 @@ import Testing
         #expect(routes(of: whole) == ["a.test app@a"])
         #expect(
             faults == [
-                "service a: error: another one has the pool app@a already; give one of them another name"
+                "service a: error: the pool app@a is already defined elsewhere; rename one of them"
             ]
         )
     }
@@ -353,7 +353,7 @@ import Testing
 }
 
 extension Listener {
-    /// Its routes in their order; added ones for exact hosts, of which no two hosts match one request, by the alphabet.
+    /// All routes in matching order, with dynamic exact-host routes sorted by host, which does not affect matching.
     var allRoutes: [Route] {
         guard !added.isEmpty else { return routes }
         let wider = added.filter { $0.bucket == RouteGroup.widerBucket }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// What people write who know other proxies is told, and the file works as before.
+/// Other proxies' pattern syntax causes a warning but still loads.
 @Suite struct PatternWarningTests {
     private func warnings(_ match: String) throws -> [String] {
         var warnings: [String] = []
@@ -28,7 +28,7 @@ import Testing
         (#"query: {v: "1.*.2*"}"#, #"{regex: "1.*.2*"}"#), (#"cookies: {v: "*(1)"}"#, #"{regex: ".*\(1\)"}"#),
         (#"headers: {user-agent: {prefix: "Mozilla*"}}"#, "leave it out"),
         (#"methods: "*""#, "leave methods out to match all of them"),
-        (#"body: {json_pointer: /a, equals: "*b*"}"#, #"write regex: ".*b.*" in the place of equals"#),
+        (#"body: {json_pointer: /a, equals: "*b*"}"#, #"write regex: ".*b.*" instead of equals"#),
     ])
     func aStarThatStandsForItselfIsTold(match: String, remedy: String) throws {
         let found = try warnings(match)

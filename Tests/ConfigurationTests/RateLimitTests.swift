@@ -49,7 +49,7 @@ import Testing
         Fault(
             Sample.listener("rate_limit: {per: 1s}"),
             "8:17",
-            "listeners.web.rate_limit.requests: required key is missing; how many may come in each period, such as 100"
+            "listeners.web.rate_limit.requests: required key is missing; the number allowed per period, such as 100"
         ),
         Fault(
             Sample.listener("rate_limit: {requests: 0}"),
@@ -65,12 +65,12 @@ import Testing
             Sample.listener("rate_limit: {requests: 5, key: ip}"),
             "8:36",
             "listeners.web.rate_limit.key: must be client_ip, path, {header: NAME}, {cookie: NAME}"
-                + " or a text such as \"${client_ip} ${host}\", got ip"
+                + " or a template such as \"${client_ip} ${host}\", got ip"
         ),
         Fault(
             Sample.routes("- {redirect: {scheme: https}, rate_limit: {requests: 5}}"),
             "8:49",
-            "listeners.web.routes[0].rate_limit: has no effect with redirect, which no backend sees; remove it"
+            "listeners.web.routes[0].rate_limit: has no effect with redirect, which uses no backend; remove it"
         ),
     ]
 }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Anchors, references and merge keys of YAML.
+/// YAML anchors, aliases and merge keys.
 @Suite struct ReferenceTests {
     @Test func aReferenceStandsForWhatItNames() throws {
         let yaml = """
@@ -81,10 +81,10 @@ import Testing
                 """
         #expect(
             failures(of: yaml) == [
-                "apus.yaml:8:7: error: node: nothing before it is named &later; put text that begins with * in quotes",
+                "apus.yaml:8:7: error: node: no earlier anchor is named &later; put text that begins with * in quotes",
                 "apus.yaml:9:14: error: drain.level: unknown key; known keys are notice, deadline",
-                "apus.yaml:11:10: error: x-c[0]: nothing before it is named &c; put text that begins with * in quotes",
-                "apus.yaml:13:8: error: admin.address: required key is missing; where the admin API answers, such as "
+                "apus.yaml:11:10: error: x-c[0]: no earlier anchor is named &c; put text that begins with * in quotes",
+                "apus.yaml:13:8: error: admin.address: required key is missing; where the admin API listens, such as "
                     + "127.0.0.1:9901",
                 "apus.yaml:13:13: error: admin.<<: must refer to a mapping, got word",
             ]
@@ -94,7 +94,7 @@ import Testing
     @Test func referencesCannotNestBeyondTheLimit() {
         let chain = (1...60).map { "x-\($0): &a\($0) [*a\($0 - 1)]" }.joined(separator: "\n")
         let errors = failures(of: Sample.root("x-0: &a0 1", chain))
-        #expect(errors == ["apus.yaml:39:13: error: x-31[0]: is nested too deeply; 32 levels are the most"])
+        #expect(errors == ["apus.yaml:39:13: error: x-31[0]: is nested too deeply; the limit is 32 levels"])
     }
 
     @Test func referencesStandForABoundedNumberOfValues() throws {
@@ -105,7 +105,7 @@ import Testing
         #expect(try load(file(100)) == load(Sample.minimal))
         #expect(
             failures(of: file(110)) == [
-                "apus.yaml:9:307: error: x-b[100]: references stand for more than 100000 values; write out less"
+                "apus.yaml:9:307: error: x-b[100]: aliases expand to more than 100000 values; use fewer"
             ]
         )
     }

@@ -2,15 +2,14 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Lists of backends at URLs, as the configuration names them.
-@Suite("Lists of backends at URLs")
+@Suite("Remote backend list settings")
 struct RemoteListTests {
     private func lists(_ backends: String) throws -> [Pool.RemoteList] {
         let pool = try #require(try load(Sample.backends("backends: \(backends)")).pools.first)
         return pool.sources.compactMap { if case .url(let list) = $0.kind { list } else { nil } }
     }
 
-    @Test("how a list is fetched stands beside its URL, and what its backends have, too")
+    @Test("fetch options and backend defaults are parsed")
     func complete() throws {
         let yaml = """
             [a:1, {url: "https://a.example:8443/web?dc=eu", interval: 30s, timeout: 2s, max_size: 64KiB, weight: 5, \
@@ -26,7 +25,7 @@ struct RemoteListTests {
         #expect(pool.sources[0].template.weight == 5 && pool.backends.map(\.name) == ["a:1"])
     }
 
-    @Test("what a query says is never shown, and lists that differ in that alone have numbers")
+    @Test("names hide query values, and duplicates are numbered")
     func names() throws {
         let names = try lists(
             #"[{url: "http://a/x?dc=eu&token=s3cret&raw"}, {url: "http://a/x?dc=us&token=s3cret&raw"}, {url: "http://a/x"}]"#
@@ -35,20 +34,20 @@ struct RemoteListTests {
     }
 
     @Test(
-        "what is wrong is told with a remedy, and without secrets",
+        "errors include a remedy and no secrets",
         arguments: [
             ("{url: \"10.0.0.1:80\"}", "write http://10.0.0.1:80"),
             ("{url: \"ftp://a/b\"}", "must be the URL of a list of backends, such as https://a.example/web, got"),
-            ("{url: \"https://u:s3cret@a/b\"}", "name and password go into headers, as authorization"),
-            ("{url: \"u:s3cret@a/b\"}", "name and password go into headers, as authorization"),
+            ("{url: \"https://u:s3cret@a/b\"}", "put credentials in an authorization entry of headers"),
+            ("{url: \"u:s3cret@a/b\"}", "put credentials in an authorization entry of headers"),
             ("{url: \"https://a:x/b?t=s3cret\"}", "got \"https://a:x/b?...\"; the port must be"),
-            ("{url: \"https://a/b?t=s3cret#c\"}", "write other characters as %20"),
+            ("{url: \"https://a/b?t=s3cret#c\"}", "percent-encode other characters"),
             ("{url: \"http://a/b\", tls: {verify: false}}", "write https, or remove tls"),
-            ("{url: \"http://a/b\", file: /x}", "has file and url; make an element of each"),
+            ("{url: \"http://a/b\", file: /x}", "has file and url; use a separate entry for each"),
             ("{url: \"http://a/b\", interval: 10ms}", "must be 100ms to 24h"),
             ("{url: \"http://a/b\", max_size: 1GiB}", "must be 1KiB to 4MiB"),
-            ("{url: \"http://a/b\", headers: {accept-encoding: gzip}}", "is the node's to write; leave it out"),
-            ("{srv: x, interval: 5s}", "only a list at a URL has it; remove it, or add url"),
+            ("{url: \"http://a/b\", headers: {accept-encoding: gzip}}", "is set by Apus; leave it out"),
+            ("{srv: x, interval: 5s}", "applies only to a list at a URL; remove it, or add url"),
             ("[{url: \"http://a/b\"}, {url: \"http://a/b\"}]", "has the same list; remove one"),
         ]
     )
@@ -58,7 +57,7 @@ struct RemoteListTests {
         #expect(!found.contains { $0.contains("s3cret") }, "\(found)")
     }
 
-    @Test("the text of a list is read as the same list")
+    @Test("a serialized list round-trips")
     func text() throws {
         var full = ListedBackend(name: "one", address: .host("app", port: 80))
         (full.weight, full.maxConnections, full.zone, full.backup, full.addresses) = (0, 7, "eu", 2, .one)

@@ -74,7 +74,7 @@ import Testing
         Fault(
             Sample.pool("retries: {hedge: true}"),
             "8:22",
-            "pools.api.retries.hedge: needs per_try_timeout, after which a second backend is asked"
+            "pools.api.retries.hedge: needs per_try_timeout, after which a second backend is tried"
         ),
         Fault(Sample.pool("retries: {attempts: 6}"), "8:25", "pools.api.retries.attempts: must be 1 to 5, got 6"),
         Fault(
@@ -98,7 +98,7 @@ import Testing
         Fault(
             Sample.routes("- {respond: {}, retries: {}}"),
             "8:32",
-            "listeners.web.routes[0].retries: has no effect with respond, which no backend sees; remove it"
+            "listeners.web.routes[0].retries: has no effect with respond, which uses no backend; remove it"
         ),
     ]
 }

@@ -21,7 +21,7 @@ import Testing
     }
 
     @Test func brokenTextOf16BitsIsTold() {
-        let message = "apus.yaml:1:1: error: begins as UTF-16 text and does not go on so; save the file as UTF-8"
+        let message = "apus.yaml:1:1: error: is not valid UTF-16; save the file as UTF-8"
         for end in [[0x20], [0x00, 0xD8]] as [[UInt8]] {
             do throws(ConfigurationErrors) {
                 _ = try load(bytes: Self.units("\u{FEFF}" + Self.text, isBigEndian: false) + end)
@@ -52,7 +52,7 @@ import Testing
     ])
     func noBreakSpacesExplainErrors(_ line: String, _ number: Int, _ column: Int) {
         let errors = failures(of: Sample.root("node:", line))
-        let explanation = "holds a no-break space (U+00A0); type a space in its place, or remove it"
+        let explanation = "contains a no-break space (U+00A0); replace it with a space, or remove it"
         #expect(errors.contains("apus.yaml:\(number):\(column): error: \(explanation)"))
         #expect(errors.count > 1)
     }
@@ -67,7 +67,7 @@ import Testing
     @Test func quotesOfATypesetterAreLettersAndTold() throws {
         #expect(
             failures(of: Sample.root("node: {name: “lb-1”}")).last
-                == "apus.yaml:8:14: error: “ is a letter and no quote here; type \""
+                == "apus.yaml:8:14: error: “ is a curly quote, which YAML treats as text; type \""
         )
         var warnings: [String] = []
         _ = try Configuration.load(
@@ -79,7 +79,7 @@ import Testing
         #expect(
             warnings == [
                 "apus.yaml:8:31: warning: listeners.web.routes[0].match.headers.a: "
-                    + "the quotes are part of the text; type \" for quotes that are not"
+                    + "the curly quotes are part of the value; use \" to quote it"
             ]
         )
     }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Ports that instances of one host would share")
+@Suite("Port conflicts between instances on one host")
 struct SharedHostTests {
-    /// What is wrong with a file for some instances, with the warnings.
+    /// The errors and warnings for a configuration on a host.
     private func problems(_ yaml: String, _ host: SharedHost) -> [String] {
         var warnings: [String] = []
         do throws(ConfigurationErrors) {
@@ -29,7 +29,7 @@ struct SharedHostTests {
         """
     }
 
-    @Test("a port that each instance would take is told of, and one that systemd holds is not")
+    @Test("a fixed port conflicts unless systemd holds it")
     func fixedPorts() {
         let own = self.yaml("address: 0.0.0.0:8080", "health: {address: 0.0.0.0:9000}")
         #expect(self.problems(own, SharedHost()) == [])
@@ -42,7 +42,7 @@ struct SharedHostTests {
         #expect(self.problems(held, SharedHost(instances: 2)) == [])
     }
 
-    @Test("an address that systemd listens on is one for all instances, and a name that it does not know is none")
+    @Test("a systemd address is shared, but an unknown socket name is not")
     func heldAddresses() {
         let sockets: [String: [Endpoint]] = [
             "http": [.ip("::", port: 80)], "local": [.ip("127.0.0.1", port: 81)],
@@ -62,35 +62,35 @@ struct SharedHostTests {
     }
 
     @Test(
-        "a port that moves up with the instances meets no other",
+        "per-instance ports must not overlap other ports",
         arguments: [
             ("admin: {address: 127.0.0.1:9901}", 2, "admin.address: instance 2 would have port 9902"),
             ("admin: {address: 127.0.0.1:9901}", 1, nil),
-            ("", 2, "health.socket: instance 2 would have port 9902 for admin.address, which health.socket takes"),
+            ("", 2, "health.socket: instance 2 would have port 9902 for admin.address, which health.socket uses"),
             ("admin: {address: 127.0.0.1:9902}", 1, "admin.address: instance 1 would have port 9902"),
             ("admin: {address: 127.0.0.1:9903}", 1_000, nil), ("admin: {address: unix:/run/a.sock}", 1_000, nil),
             (
                 "admin: {address: 127.0.0.1:7944}\ncluster: {insecure: true, address: 0.0.0.0:7946}", 3,
-                "admin.address: instance 3 would have port 7946 for admin.address, which cluster.address takes"
+                "admin.address: instance 3 would have port 7946 for admin.address, which cluster.address uses"
             ),
             ("admin: {address: 127.0.0.1:7944}\ncluster: {insecure: true, address: 0.0.0.0:7946}", 2, nil),
             ("admin: {address: 127.0.0.1:65535}", 2, "admin.address: instance 2 would have port 65536"),
             (
                 "admin: {address: [unix:/run/a.sock, 127.0.0.1:9901]}", 2,
-                "admin.address[1]: instance 2 would have port 9902 for admin.address[1], which health.socket takes"
+                "admin.address[1]: instance 2 would have port 9902 for admin.address[1], which health.socket uses"
             ),
             (
                 "admin: {address: [127.0.0.1:9910, 127.0.0.1:9912]}", 3,
-                "admin.address[0]: instance 3 would have port 9912 for admin.address[0], which admin.address[1] takes"
+                "admin.address[0]: instance 3 would have port 9912 for admin.address[0], which admin.address[1] uses"
             ),
             ("admin: {address: [127.0.0.1:9910, 127.0.0.1:9912]}", 2, nil),
             (
                 "admin: {address: 127.0.0.1:9905}\nmetrics: {address: 0.0.0.0:9903}", 3,
-                "metrics.address: instance 3 would have port 9905 for metrics.address, which admin.address takes"
+                "metrics.address: instance 3 would have port 9905 for metrics.address, which admin.address uses"
             ),
             (
                 "admin: off\nmetrics: {address: 0.0.0.0:9901}", 2,
-                "metrics.address: instance 2 would have port 9902 for metrics.address, which health.socket takes"
+                "metrics.address: instance 2 would have port 9902 for metrics.address, which health.socket uses"
             ),
         ] as [(String, Int, String?)]
     )
@@ -102,7 +102,7 @@ struct SharedHostTests {
         if let problem { #expect(found.first?.contains(problem) == true) }
     }
 
-    @Test("where nobody asked about the instances, it is a warning")
+    @Test("a conflict is only a warning if the instance count was detected")
     func warning() {
         let host = SharedHost(instances: 2, isFound: true)
         let found = self.problems(self.yaml("address: 0.0.0.0:8080", ""), host)
@@ -116,7 +116,7 @@ struct SharedHostTests {
         #expect(self.problems(yaml, SharedHost(instances: 2)) == [])
     }
 
-    @Test("addresses that another program has are told of with their keys, for each instance")
+    @Test("addresses in use are reported with their keys, for each instance")
     func takenPorts() {
         let yaml = self.yaml("socket: http", "admin: {address: 127.0.0.1:9901}\ncluster: {insecure: true}")
         func problems(_ taken: [Int], _ use: SharedHost.AddressUse, isWarning: Bool = false) -> [String] {
@@ -135,7 +135,7 @@ struct SharedHostTests {
         #expect(gossip.first?.contains(":7947: taken by nginx") == true)
     }
 
-    @Test("a file in a folder that the service does not see is an error, whatever its rights are")
+    @Test("a file in a directory hidden from the service is an error, whatever its permissions")
     func hiddenFiles() {
         let yaml = self.yaml("address: 0.0.0.0:80", "cluster: {key_file: /var/tmp/a/cluster.key}")
         var host = SharedHost()
@@ -144,7 +144,7 @@ struct SharedHostTests {
         let found = self.problems(yaml, host)
         #expect(found.count == 1)
         #expect(
-            found.first?.contains("cluster.key_file: /var/tmp/a/cluster.key: the service does not see /var/tmp; move")
+            found.first?.contains("cluster.key_file: /var/tmp/a/cluster.key: the service cannot access /var/tmp; move")
                 == true
         )
     }

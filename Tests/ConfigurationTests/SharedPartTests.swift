@@ -7,7 +7,7 @@ import Testing
 @Suite struct SharedPartTests {
     private static let own = "rollout: true\npools: {own: {backends: [\"10.0.0.1:80\"]}}\n"
 
-    /// Gathers `site.yaml` of some files as the command does, and reads it as a host does.
+    /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
     private func load(_ files: [String: String], own: String = own) throws -> Configuration {
         let folder = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
         let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: folder))
@@ -43,7 +43,7 @@ import Testing
         ["site.yaml": "listeners:\n  web: {address: \"0.0.0.0:80\", routes: [{\(route)}]}\n" + more]
     }
 
-    @Test("includes, maps and error pages come along, and the host's own pools can be used")
+    @Test("includes, maps and error pages are bundled, and the host's own pools can be used")
     func whole() throws {
         var files = Self.site("pool: own, error_pages: {404: pages/lost.html}", more: "include: [sites/*.yaml]\n")
         files["pages/lost.html"] = "lost"
@@ -54,7 +54,7 @@ import Testing
         #expect(configuration.pools.map(\.name).sorted() == ["one", "own"] && configuration.maps.count == 1)
     }
 
-    @Test("it may read the shared folder and variables with the prefix")
+    @Test("the shared directory and prefixed variables are readable")
     func allowed() {
         let route =
             #"pool: own, request_headers: {set: {x-a: "${file:/etc/apus/shared/word}", x-b: "${env:APUS_SHARED_WORD}"}}"#
@@ -62,7 +62,7 @@ import Testing
     }
 
     @Test(
-        "it has no say over the host",
+        "other host resources are rejected",
         arguments: [
             (
                 #"pool: own, request_headers: {set: {x-a: "${file:/etc/apus/cluster.key}"}}"#, "",
@@ -94,7 +94,7 @@ import Testing
         #expect(text.contains(words) && text.hasPrefix("site.yaml:"), "\(text)")
     }
 
-    @Test("what cannot come along is named with its line")
+    @Test("a file that cannot be bundled is reported with its line")
     func missing() {
         #expect(
             failure(Self.site("pool: own", more: "include: [../up.yaml]")).contains(

@@ -9,7 +9,7 @@ func load(_ yaml: String) throws(ConfigurationErrors) -> Configuration {
     }
 }
 
-/// The errors of a file, each as it is shown; empty when it loads.
+/// The formatted errors of a configuration; empty if it loads.
 func failures(of yaml: String) -> [String] {
     do throws(ConfigurationErrors) {
         _ = try load(yaml)
@@ -19,7 +19,7 @@ func failures(of yaml: String) -> [String] {
     }
 }
 
-/// Files with one place for the lines under test; these begin at line 8 unless stated otherwise.
+/// Configuration templates for the lines under test, which start at line 8 unless stated otherwise.
 enum Sample {
     /// The smallest file that loads.
     static let minimal = """
@@ -95,7 +95,7 @@ enum Sample {
 }
 
 extension ConfigurationPart {
-    /// What an object adds, as a file would have it.
+    /// Creates a fragment from YAML.
     init(_ origin: String, created: Int = 0, yaml: String) throws {
         let tree = try #require(YAMLReader.tree(of: yaml, report: FaultReport(file: "")))
         self.init(origin: origin, created: created, tree: tree)

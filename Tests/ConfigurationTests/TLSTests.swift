@@ -74,7 +74,7 @@ import Testing
                 checkRegex: { _ in nil },
                 warn: { warnings.append($0.description) }
             )
-            #expect(warnings.contains { $0.contains("health_check: it asks for") } == (isWarned && asks))
+            #expect(warnings.contains { $0.contains("health_check: verifies the") } == (isWarned && asks))
         }
     }
 

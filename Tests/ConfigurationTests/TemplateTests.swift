@@ -38,11 +38,11 @@ import Testing
     @Test(arguments: [
         (
             #"request_headers: {set: {x-a: "${hots}"}}, pool: api"#,
-            #""${hots}" is no name and stays as it is; did you mean "host"?"#
+            #""${hots}" is not a known variable and is taken literally; did you mean "host"?"#
         ),
         (
             "request_headers: {set: {x-a: $remote_addr}}, pool: api",
-            #""$remote_addr" stands for itself here; write ${client_ip}"#
+            #""$remote_addr" is taken literally; write ${client_ip}"#
         ),
         ("response_headers: {add: {x-a: [b, $http_x_b]}}, pool: api", "write ${header:x-b}"),
         ("redirect: {path: /new/$1}", "write ${1}"),

@@ -12,7 +12,7 @@ import Testing
     }
 
     @Test(
-        "an address gets the path that collectors have",
+        "the default OTLP path is appended",
         arguments: [
             ("http://127.0.0.1:4318", "http://127.0.0.1:4318/v1/traces"), ("HTTP://a/", "http://a/v1/traces"),
             ("https://a.example/otlp/", "https://a.example/otlp/v1/traces"),
@@ -37,7 +37,7 @@ import Testing
     }
 
     @Test(
-        "shares are exact",
+        "sampling rates are exact",
         arguments: [("0%", 0), ("10%", 100_000), ("0.0001%", 1), ("12.5%", 125_000), ("100%", 1_000_000)]
     )
     func shares(written: String, millionths: Int) throws {
@@ -60,17 +60,17 @@ import Testing
     }
 
     @Test(
-        "what is wrong is told with a remedy",
+        "errors include a remedy",
         arguments: [
             ("{}", "traces.to: required key is missing; the URL of a collector, such as http://127.0.0.1:4318"),
             ("{to: \"127.0.0.1:4318\"}", "write http://127.0.0.1:4318"),
-            ("{to: \"grpc://a:4317\"}", "must be the URL of a collector that takes OTLP over HTTP"),
-            ("{to: \"http://a:b@c\"}", "name and password go into headers, as authorization"),
+            ("{to: \"grpc://a:4317\"}", "must be the URL of an OTLP/HTTP collector"),
+            ("{to: \"http://a:b@c\"}", "put credentials in an authorization entry of headers"),
             ("{to: \"http://a:99999\"}", "the port must be 1 to 65535"), ("{to: \"http://\"}", "the host is missing"),
-            ("{to: \"http://a\", sample: 0.1}", "write 0.1% for so many of a hundred"),
-            ("{to: \"http://a\", sample: 101%}", "must be a share of 0% to 100%"),
+            ("{to: \"http://a\", sample: 0.1}", "write 0.1% for a percentage"),
+            ("{to: \"http://a\", sample: 101%}", "must be a rate of 0% to 100%"),
             ("{to: \"http://a\", sample: {parent: trust}}", "must be follow or ignore"),
-            ("{to: \"http://a\", headers: {host: b}}", "host is the node's to write; leave it out"),
+            ("{to: \"http://a\", headers: {host: b}}", "host is set by Apus; leave it out"),
             ("{to: \"http://a\", queue: 1KiB}", "must be 1MiB to 1GiB"),
         ]
     )

@@ -3,9 +3,9 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Values that are written in the ways that YAML has for them, and read back.
+/// Round-trips random values through YAML's different styles.
 @Suite struct TreeTrials {
-    /// A value without places and quotes.
+    /// A value without locations or quoting.
     private indirect enum Value: Equatable {
         case text(String)
         case list([Value])
@@ -40,7 +40,7 @@ import Testing
         }
     }
 
-    /// Text in single quotes where it can be, else as JSON writes it; or as it is where it is a word.
+    /// Encodes a scalar as a plain word or in single quotes if possible, otherwise as a JSON string.
     private static func written(_ text: String, _ maker: inout InputMaker) -> String {
         if !text.isEmpty, text.utf8.allSatisfy({ (0x61...0x7A).contains($0) }), maker.chance(70) { return text }
         if maker.chance(40), text.unicodeScalars.allSatisfy({ $0 >= " " && ![0x85, 0x2028].contains($0.value) }) {
@@ -60,7 +60,7 @@ import Testing
         return quoted + "\""
     }
 
-    /// A value between brackets and braces.
+    /// Encodes a value in flow style.
     private static func inline(_ value: Value, _ maker: inout InputMaker) -> String {
         switch value {
         case .text(let text): return written(text, &maker)
@@ -72,7 +72,7 @@ import Testing
         }
     }
 
-    /// A value in lines of its own, each with its line feed.
+    /// Encodes a value in block style, ending each line with a line feed.
     private static func block(_ value: Value, indent: String, _ maker: inout InputMaker) -> String {
         func element(_ start: String, _ value: Value) -> String {
             let comment = maker.chance(20) ? " # \"it's: [\n" : "\n"

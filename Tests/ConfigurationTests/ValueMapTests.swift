@@ -37,22 +37,22 @@ import Testing
     @Test(arguments: [
         (
             #"a: {key: host, exact: {a: b}}"#,
-            #"maps.a.key: must be a text with a name in ${}, such as "${host}", got host; write "${host}""#
+            #"maps.a.key: must be a template with a variable, such as "${host}", got host; write "${host}""#
         ),
         (#"a: {key: "${host}"}"#, "maps.a: needs entries: one or several of exact, hosts, networks, prefix, regex"),
-        (#"a: {key: "${host}", exact: {a: "${1}"}}"#, "maps.a.exact.a: ${1} is for the values of regex; remove it"),
+        (#"a: {key: "${host}", exact: {a: "${1}"}}"#, "maps.a.exact.a: ${1} is available only in regex values; remove it"),
         (#"a: {key: "${map:other}", exact: {a: b}}"#, #"maps.a.key: no map is named "other"; maps are a"#),
         (
             #"a: {key: "${map:a}", exact: {a: b}}"#,
-            "maps.a: goes round in a circle: a needs a; give one another key or value"
+            "maps.a: has a circular reference: a needs a; give one another key or value"
         ),
         (
             #"a: {key: "${host}", exact: some.map}"#,
-            "maps.a.exact: must be a mapping of keys and values, or the absolute path of a file with them, got some.map"
+            "maps.a.exact: must be a mapping of keys and values, or the absolute path of a map file, got some.map"
         ),
         (
             #"a: {key: "${host}", regex: {a: b}, ignore_case: true}"#,
-            "maps.a.ignore_case: is for exact and prefix alone; in an expression write (?i) before it"
+            "maps.a.ignore_case: applies only to exact and prefix; start a regex with (?i) instead"
         ),
         (
             #"a: {key: "${client_ip}", networks: {unix: b}}"#,
@@ -79,7 +79,7 @@ import Testing
 
     @Test func clientsDoNotChooseAmongAllPools() {
         let errors = failures(of: Sample.routes(#"- pool: "${header:x-pool}""#))
-        #expect(errors.count == 1 && errors[0].contains("look the pool up in one of maps"), "\(errors)")
+        #expect(errors.count == 1 && errors[0].contains("look the pool up in a map"), "\(errors)")
     }
 
     @Test func aValueThatNamesNoPoolIsToldOf() throws {

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Texts of single values, against plain references.
+/// Compares the scalar parsers with simple reference implementations.
 @Suite struct ValueTrials {
     private static let numbers = [
         "0", "1", "05", "30", "250", "9999999", "9223372036854775807", "99999999999999999999", "-", "+", ".", " ", "٥",
@@ -74,7 +74,7 @@ import Testing
         try await tryInputs(2_000) { maker in
             let text = maker.mutated(maker.element(Self.addresses), changes: 3, pieces: Self.addressPieces)
             let literal = ScopedAddress(text)
-            // The system knows zones by their interfaces only.
+            // The system accepts only zones of existing interfaces.
             if literal?.zone.isEmpty != false {
                 try #require(literal?.bytes == Self.bytes(text), "\(text.debugDescription)")
             }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Values that have one meaning are taken in every form in which people and programs write them.
+/// Every unambiguous spelling of a value is accepted.
 @Suite struct WrittenFormTests {
     @Test(arguments: [
         ("90s", 90_000), (#""90s""#, 90_000), ("1m30s", 90_000), ("1m 30s", 90_000), ("90 s", 90_000),

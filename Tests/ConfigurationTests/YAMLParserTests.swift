@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// What of libyaml's events comes out on the Swift side.
+/// The events that the libyaml wrapper produces.
 @Suite struct YAMLParserTests {
     @Test func aDocumentsEventsComeWithTheirPlaces() throws {
         let yaml = """

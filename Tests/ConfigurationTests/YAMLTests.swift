@@ -115,7 +115,7 @@ import Testing
         Fault(
             Sample.root("node: *example"),
             "8:7",
-            "node: nothing before it is named &example; put text that begins with * in quotes"
+            "node: no earlier anchor is named &example; put text that begins with * in quotes"
         ),
         Fault(
             "name: @home\n",
@@ -130,7 +130,7 @@ import Testing
             "1:1",
             """
             not valid YAML: while scanning for the next token, found character that cannot start any token; \
-            remove the lines with ```, which belong to a page and not to YAML
+            remove the lines with ```, which are Markdown, not YAML
             """
         ),
         Fault(
@@ -159,7 +159,7 @@ import Testing
             "1:11",
             """
             not valid YAML: mapping values are not allowed in this context; \
-            put text that holds ": " in quotes, and begin keys of one mapping in the same column
+            put text that contains ": " in quotes, and begin keys of one mapping in the same column
             """
         ),
         Fault(
@@ -173,18 +173,18 @@ import Testing
         Fault(
             "a: \"b\nc: d\ne: [\"f\"]\n",
             "1:4",
-            "not valid YAML: the text that begins here has no closing \" on its line"
+            "not valid YAML: the string that begins here has no closing \" on its line"
         ),
         Fault(
             "a: b\nc: {d: 'e}\nf: g\n",
             "2:8",
-            "not valid YAML: the text that begins here has no closing ' on its line"
+            "not valid YAML: the string that begins here has no closing ' on its line"
         ),
         Fault(
             "a: [\"b, \"c\"]\n",
             "1:5",
             """
-            not valid YAML: the text that begins here ends at the next ", and more follows; close it where it ends, \
+            not valid YAML: the string that begins here ends at the next ", and more follows; close it where it ends, \
             and write a " in it as \\"
             """
         ),
@@ -192,20 +192,20 @@ import Testing
             "a: 'it's'\n",
             "1:4",
             """
-            not valid YAML: the text that begins here ends at the next ', and more follows; close it where it ends, \
+            not valid YAML: the string that begins here ends at the next ', and more follows; close it where it ends, \
             and write a ' in it as ''
             """
         ),
-        Fault("a:\n  b:\"c\"\n  d: e\n", "2:5", "not valid YAML: put a space behind the colon of \"b:\""),
-        Fault("a:\n  b: c\n  d:e\nf: g\n", "3:5", "not valid YAML: put a space behind the colon of \"d:\""),
-        Fault("a: {b:\"[::]:80\", c: d}\n", "1:7", "not valid YAML: put a space behind the colon of \"b:\""),
-        Fault("a:\n  - b:c.d:80\n    e: f\n", "2:7", "not valid YAML: put a space behind the colon of \"b:\""),
+        Fault("a:\n  b:\"c\"\n  d: e\n", "2:5", "not valid YAML: put a space after the colon of \"b:\""),
+        Fault("a:\n  b: c\n  d:e\nf: g\n", "3:5", "not valid YAML: put a space after the colon of \"d:\""),
+        Fault("a: {b:\"[::]:80\", c: d}\n", "1:7", "not valid YAML: put a space after the colon of \"b:\""),
+        Fault("a:\n  - b:c.d:80\n    e: f\n", "2:7", "not valid YAML: put a space after the colon of \"b:\""),
         Fault(
             "a:\n  - localhost:80\n    e: f\n",
             "3:6",
             """
             not valid YAML: mapping values are not allowed in this context; \
-            put text that holds ": " in quotes, and begin keys of one mapping in the same column
+            put text that contains ": " in quotes, and begin keys of one mapping in the same column
             """
         ),
         Fault(
@@ -213,21 +213,21 @@ import Testing
             "9:3",
             """
             drain: must be a mapping with the keys notice, deadline, got "notice:5s"; \
-            put a space behind the colon of "notice:"
+            put a space after the colon of "notice:"
             """
         ),
         Fault(
             Sample.root("node: {name:a}"),
             "8:8",
-            "node.name:a: unknown key; put a space behind the colon of \"name:\""
+            "node.name:a: unknown key; put a space after the colon of \"name:\""
         ),
         Fault(
             "a: 1\n---\nb: 1\n",
             "2:1",
             "must be a single YAML document; remove the \"---\" line and what does not belong to this node"
         ),
-        Fault("a\n\u{0}b: 1\n", "2:1", "holds the control character U+0000; remove it"),
-        Fault("a: \u{1B}[0m\n", "1:4", "holds the control character U+001B; remove it"),
+        Fault("a\n\u{0}b: 1\n", "2:1", "contains the control character U+0000; remove it"),
+        Fault("a: \u{1B}[0m\n", "1:4", "contains the control character U+001B; remove it"),
         Fault(
             "5\n",
             "1:1",

@@ -1,6 +1,6 @@
-/// A list whose copies share all chunks that were not changed.
+/// A list whose copies share all unchanged chunks.
 ///
-/// To change an element of a copy, and to find that change again by a comparison, costs one chunk and not the whole list.
+/// Changing an element of a copy, or finding that change in a diff, costs one chunk rather than the whole list.
 package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollection, MutableCollection, Equatable,
     Sendable, ExpressibleByArrayLiteral
 {
@@ -23,7 +23,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
         _modify { yield &chunks[index / Self.chunkSize][index % Self.chunkSize] }
     }
 
-    /// Replaces the element at an index; appends it where that is the end.
+    /// Replaces the element at an index, or appends it if the index is `endIndex`.
     package mutating func put(_ element: Element, at index: Int) {
         if index == endIndex { append(element) } else { self[index] = element }
     }
@@ -33,7 +33,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
         chunks[chunks.count - 1].append(element)
     }
 
-    /// Removes all but the first so many elements.
+    /// Keeps only the first `count` elements.
     package mutating func shorten(to count: Int) {
         while endIndex > count {
             chunks[chunks.count - 1].removeLast()
@@ -41,7 +41,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
         }
     }
 
-    /// Its indices at which another list has another element, or none; ascending.
+    /// Returns, in ascending order, the indices where `other` has a different element or none.
     package func indices(differingFrom other: Self) -> [Int] {
         var found: [Int] = []
         for (number, chunk) in chunks.enumerated() {
@@ -56,10 +56,10 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
     }
 }
 
-/// What makes one list of another: the new length, and the elements that differ.
+/// A diff between two lists: the new length and the changed elements.
 package struct ListPatch<Element: Sendable>: Sendable {
     package let count: Int
-    /// Ascending; all indices beyond the former list are among them.
+    /// Sorted by index; includes every index past the end of the old list.
     package let changes: [(index: Int, element: Element)]
 
     package init(count: Int, indices: [Int], elements: [Element]) {
@@ -71,12 +71,12 @@ package struct ListPatch<Element: Sendable>: Sendable {
         self.init(count: elements.count, indices: Array(elements.indices), elements: elements)
     }
 
-    /// The same for a list that has one element for each of this one's.
+    /// Returns the corresponding patch for a parallel list.
     package func map<Other>(_ transform: (Element) -> Other) -> ListPatch<Other> {
         ListPatch<Other>(count: count, indices: changes.map(\.index), elements: changes.map { transform($0.element) })
     }
 
-    /// The elements of a list that it replaces or cuts off; they may come again at other indices.
+    /// Returns the elements that the patch replaces or truncates; they may reappear at other indices.
     package func displaced<Other>(in list: [Other]) -> [Other] {
         changes.filter { $0.index < list.count }.map { list[$0.index] } + list.dropFirst(count)
     }

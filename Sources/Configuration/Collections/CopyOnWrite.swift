@@ -1,6 +1,6 @@
 /// A large value that copies share until one of them changes it.
 ///
-/// Thousands of routes and pools that a source makes by the same rules then need the memory of one, and compare by a pointer.
+/// Thousands of generated routes and pools with equal settings then share one allocation and compare by pointer.
 @usableFromInline
 package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked Sendable {
     /// Changed in place only while nothing else refers to it.
@@ -34,15 +34,15 @@ package struct CopyOnWrite<Value: Equatable & Sendable>: Equatable, @unchecked S
     package static func == (one: Self, other: Self) -> Bool { one.box === other.box || one.value == other.value }
 }
 
-/// Lets equal values that were read apart share their memory.
+/// Interns recently parsed values, so that equal ones share memory.
 struct RecentValues<Value: Equatable & Sendable> {
-    /// Values that a new one is compared with.
+    /// The number of recent values to keep.
     private static var limit: Int { 32 }
 
-    /// The one that was used last comes first.
+    /// Most recently used first.
     private var values: [CopyOnWrite<Value>] = []
 
-    /// Replaces a value by an equal one that was used lately.
+    /// Replaces a value with an equal, recently used one.
     mutating func share(_ value: inout CopyOnWrite<Value>) {
         if let index = values.firstIndex(of: value) { value = values.remove(at: index) }
         values.insert(value, at: 0)

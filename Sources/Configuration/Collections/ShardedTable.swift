@@ -1,6 +1,6 @@
-/// Values by name, whose copies share all shards that were not changed; it gives its values in no order.
+/// An unordered dictionary whose copies share all unchanged shards.
 ///
-/// To change a value of a copy, and to find that change again by a comparison, costs one shard and not the whole table.
+/// Changing a value of a copy, or finding that change in a diff, costs one shard rather than the whole table.
 package struct ShardedTable<Value: Equatable & Sendable>: Sequence, Equatable, Sendable {
     private static var shardCount: Int { 128 }
 
@@ -13,7 +13,7 @@ package struct ShardedTable<Value: Equatable & Sendable>: Sequence, Equatable, S
     package subscript(name: String) -> Value? {
         get { shards[Self.shard(of: name)][name] }
         set {
-            // A write of the same would end the sharing.
+            // Writing an equal value would copy the shard needlessly.
             if newValue != self[name] { shards[Self.shard(of: name)][name] = newValue }
         }
     }

@@ -1,6 +1,5 @@
-/// A condition of another program's configuration, which may consist of others.
+/// A boolean combination of conditions from another proxy's configuration.
 package indirect enum Expression: Hashable {
-    /// Holds always, or never.
     case constant(Bool)
     case condition(Condition)
     /// The client speaks TLS to the listener.
@@ -13,11 +12,11 @@ package indirect enum Expression: Hashable {
     case all([Expression])
     case any([Expression])
 
-    /// Facts that are the same for all requests of a listener.
+    /// Properties shared by all requests on a listener.
     package struct Facts: Hashable {
-        /// Whether its clients speak TLS.
+        /// Whether the listener uses TLS.
         package var isSecure: Bool
-        /// Its port; nil for a Unix socket.
+        /// Nil for a Unix socket.
         package var port: Int?
 
         package init(isSecure: Bool = false, port: Int? = nil) {
@@ -29,7 +28,7 @@ package indirect enum Expression: Hashable {
         .condition(Condition(subject: subject, patterns: patterns))
     }
 
-    /// The expression for one listener, simplified by what is known of the listener.
+    /// Simplifies the expression for a given listener.
     package func resolved(_ facts: Facts) -> Self {
         switch self {
         case .constant, .condition, .unknown: return self
@@ -88,9 +87,9 @@ package indirect enum Expression: Hashable {
         return merged
     }
 
-    /// The expression in disjunctive form: it holds where all conditions of one of the lists hold.
+    /// Returns the disjunctive normal form: an OR of lists of ANDed conditions.
     ///
-    /// A condition without a counterpart is nil. The whole is nil when there would be more than ``limit`` lists.
+    /// Unsupported conditions are nil. The result is nil if it would exceed ``limit`` lists.
     package func alternatives(isNegated: Bool = false) -> [[Condition?]]? {
         switch self {
         case .constant(let value): return value != isNegated ? [[]] : []
@@ -123,7 +122,7 @@ package indirect enum Expression: Hashable {
         return product
     }
 
-    /// Whether a part of it has no counterpart.
+    /// Whether the expression contains an unsupported condition.
     package var hasUnknown: Bool {
         switch self {
         case .unknown: true

@@ -1,7 +1,7 @@
 extension Match {
-    /// The keys of `match`.
+    /// Returns the keys of `match`.
     ///
-    /// `replacesPrefix`: Whether the route has a key that replaces a prefix, which needs one here.
+    /// Set `replacesPrefix` if the route rewrites a path prefix, which requires `path_prefix`.
     package func settings(replacesPrefix: Bool) -> Settings {
         var settings = Settings()
         settings["host"] = Self.one(of: hosts)

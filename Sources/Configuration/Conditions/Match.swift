@@ -5,12 +5,12 @@ package struct Match: Equatable {
     package var path: Path
     /// Empty for every method.
     package var methods: [String] = []
-    /// Conditions on header fields, cookies and parameters.
+    /// Conditions on headers, cookies and query parameters.
     package var values: [Value] = []
     package var client: Client?
-    /// The server names that TLS clients ask for; empty for every client.
+    /// SNI names; empty matches every client.
     package var serverNames: [String] = []
-    /// Whether clients must speak TLS where it is passed through, or must not; nil for both.
+    /// For TLS passthrough, whether the client must or must not use TLS; nil matches both.
     package var speaksTLS: Bool?
 
     /// A match with a condition on the path alone.
@@ -19,16 +19,16 @@ package struct Match: Equatable {
     package enum Path: Equatable {
         case any
         case exact(String)
-        /// A beginning that ends where a segment ends.
+        /// A prefix that ends at a segment boundary.
         case prefix(String)
         case expression(String)
     }
 
-    /// A condition on a header field, a cookie or a query parameter.
+    /// A condition on a header, cookie or query parameter.
     package struct Value: Equatable {
-        /// The key of `match` that has it: `headers`, `cookies`, `query` or `maps`.
+        /// The enclosing key in `match`: `headers`, `cookies`, `query` or `maps`.
         package var key: String
-        /// In lower case for header fields.
+        /// Lowercase for headers.
         package var name: String
         package var test: Test
     }
@@ -50,14 +50,14 @@ package struct Match: Equatable {
     package var isEmpty: Bool { self == Match() || self == Match(path: .prefix("/")) }
 }
 
-/// Turns expressions into matches of routes.
+/// Converts condition expressions to route matches.
 package struct Matcher {
     /// The most matches that one expression may expand to.
     ///
     /// Each negated header doubles their number.
     private static let matchLimit = 512
 
-    /// Whether matching requests are refused, so that it is better to match too many of them than too few.
+    /// Whether the route rejects requests, so that matching too many is safer than too few.
     package var refuses: Bool
     /// Whether conditions that Apus cannot negate are written as regular expressions.
     package var writesOpposites: Bool
@@ -66,13 +66,13 @@ package struct Matcher {
         (self.refuses, self.writesOpposites) = (refuses, writesOpposites)
     }
 
-    /// The matches that together stand for an expression; empty when it never holds, nil when they cannot be written.
+    /// Returns the matches equivalent to an expression: empty if it is never true, nil if it cannot be expressed.
     package func matches(_ expression: Expression) -> [Match]? {
         guard let alternatives = expression.alternatives() else { return nil }
         var all: [Match] = []
         for conditions in alternatives {
-            // An unknown condition may hold or not: a route that refuses requests is written without it, any other one is left
-            // out.
+            // Fail closed on an unknown condition: a rejecting route omits the condition, and any other route is
+            // dropped.
             if !refuses, conditions.contains(nil) { continue }
             var matches = [Match()]
             for condition in conditions.compactMap({ $0 }) {
@@ -123,7 +123,7 @@ package struct Matcher {
         }
     }
 
-    /// The methods that the patterns name; nil when they are no plain methods.
+    /// The methods that the patterns list; nil unless all are literal method names.
     private func methods(_ patterns: [Pattern]) -> [String]? {
         var methods: [String] = []
         for pattern in patterns {
@@ -166,7 +166,7 @@ package struct Matcher {
             return changed.hosts.isEmpty ? [] : [changed]
         }
         guard !condition.isNegated || writesOpposites else { return nil }
-        // The Host field may have a port.
+        // The Host header may include a port.
         var expression = Pattern.expression(of: condition.patterns.map { Pattern(kind: $0.kind, text: $0.text) })
         let mayEnd = condition.patterns.contains { $0.kind == .exact || $0.kind == .suffix || $0.text.hasSuffix("$") }
         if mayEnd { expression = "(?:\(expression))(?::[0-9]+)?" }

@@ -1,10 +1,10 @@
-// Conditions on paths, header fields, cookies and query parameters.
+// Conditions on paths, headers, cookies and query parameters.
 
 extension Matcher {
     /// Up to this many paths get a route each; more become one regular expression.
     private static let pathsApart = 4
 
-    /// The conditions on paths that together stand for a condition.
+    /// Converts a path condition to the equivalent path matches.
     package func paths(_ condition: Condition) -> [Match.Path] {
         guard !condition.isNegated else {
             let expression = Pattern.expression(of: condition.patterns)
@@ -24,8 +24,7 @@ extension Matcher {
         case .prefix where text == "/" || text.isEmpty: return .any
         case .prefix where !pattern.ignoresCase:
             if text.hasSuffix("/") { return .prefix(Self.withoutFinalSlash(text)) }
-            // Other programs also match a prefix that ends within a segment. What they refuse by such a prefix has to stay
-            // refused.
+            // Other proxies also match a prefix that ends mid-segment, and requests they reject must stay rejected.
             let endsSegment = text.last.map { $0.isLetter || $0.isNumber } ?? false
             return refuses || !endsSegment ? .expression(pattern.expression) : .prefix(text)
         case .exact, .prefix, .suffix, .part, .expression, .whole: return .expression(pattern.expression)
@@ -38,7 +37,7 @@ extension Matcher {
         return String(path)
     }
 
-    /// A path with the escapes that requests have: nginx and HAProxy compare decoded paths.
+    /// Percent-encodes a path, because nginx and HAProxy compare decoded paths.
     static func encoded(_ path: String) -> String {
         path.utf8.map { byte in
             (0x21...0x7E).contains(byte) && byte != UInt8(ascii: "?") && byte != UInt8(ascii: "#")
@@ -47,7 +46,7 @@ extension Matcher {
         }.joined()
     }
 
-    /// Adds a condition on a header field, a cookie or a query parameter.
+    /// Adds a condition on a header, cookie or query parameter.
     func adding(_ condition: Condition, _ key: String, _ name: String, to match: Match) -> [Match]? {
         let isAnything = condition.patterns.contains { $0.kind == .anything }
         if isAnything { return adding(.present(!condition.isNegated), key, name, to: match) }
@@ -61,7 +60,7 @@ extension Matcher {
             return adding(.expression(expression), key, name, to: match)
         }
         switch pattern.kind {
-        // For other programs a missing value is equal to an empty one.
+        // Other proxies treat a missing value as empty.
         case .exact where pattern.text.isEmpty: return adding(.present(false), key, name, to: match)
         case .exact: return adding(.exact(pattern.text), key, name, to: match)
         case .prefix: return adding(.prefix(pattern.text), key, name, to: match)
@@ -69,7 +68,7 @@ extension Matcher {
         }
     }
 
-    /// Adds a test of a header field, a cookie or a query parameter to a match, which may have one of it already.
+    /// Adds a test of a header, cookie or query parameter, combining it with any existing test of the same name.
     func adding(_ test: Match.Test, _ key: String, _ name: String, to match: Match) -> [Match]? {
         var changed = match
         guard let index = match.values.firstIndex(where: { $0.key == key && $0.name == name }) else {
@@ -102,7 +101,7 @@ extension Match.Test {
 }
 
 extension Match.Path {
-    /// The condition that both hold; nil when no path meets both.
+    /// The intersection of two path matches; nil if it is empty.
     static func both(_ one: Self, _ other: Self) -> Self? {
         switch (one, other) {
         case (.any, let path), (let path, .any): return path

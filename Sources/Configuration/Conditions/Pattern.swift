@@ -1,23 +1,20 @@
-/// The text or the expression that a value is compared with.
+/// A string or regex to match a value against.
 package struct Pattern: Hashable {
-    /// How a value is compared with it.
     package enum Kind {
-        /// The value as a whole.
         case exact
         case prefix
         case suffix
         case part
-        /// An expression that some part of it matches.
+        /// A regex that matches anywhere in the value.
         case expression
-        /// An expression that all of it matches.
+        /// A regex that must match the whole value.
         case whole
         /// Any value matches.
         case anything
     }
 
-    /// How a value is compared with the text.
     package var kind: Kind
-    /// The text or the expression that a value is compared with.
+    /// The literal string or regex source.
     package var text: String
     /// Whether the comparison ignores case.
     package var ignoresCase: Bool
@@ -28,10 +25,9 @@ package struct Pattern: Hashable {
 
     package static let anything = Self(kind: .anything)
 
-    /// A value as a whole.
     package static func exact(_ text: String) -> Self { Self(kind: .exact, text: text) }
 
-    /// The regular expression that a whole value has to match; it says itself whether it ignores case.
+    /// The equivalent full-match regex, with an inline flag if it ignores case.
     package var expression: String {
         let plain = Self.escaped(text)
         let expression =
@@ -47,7 +43,7 @@ package struct Pattern: Hashable {
         return ignoresCase && !expression.hasPrefix("(?i)") ? "(?i)" + expression : expression
     }
 
-    /// One expression for values that any of the patterns matches.
+    /// Returns one regex that matches any of the patterns.
     package static func expression(of patterns: [Self]) -> String {
         guard patterns.count > 1 else { return patterns.first?.expression ?? ".*" }
         let all = patterns.map(\.expression)
@@ -58,7 +54,7 @@ package struct Pattern: Hashable {
         return all.map { $0.hasPrefix("(?i)") ? "(?i:\($0.dropFirst(4)))" : $0 }.joined(separator: "|")
     }
 
-    /// The same for patterns of one kind, whose common parts are written once: `.*\.(css|js)`.
+    /// Combines patterns of one kind, factoring out their common parts: `.*\.(css|js)`.
     private static func shortened(_ patterns: [Self]) -> String? {
         guard let kind = patterns.first?.kind, patterns.allSatisfy({ $0.kind == kind }),
             let start = patterns.first?.text.first, patterns.allSatisfy({ $0.text.first == start }),
@@ -81,7 +77,7 @@ package struct Pattern: Hashable {
         return isOne ? "(?!\(expression)$).*" : "(?!(?:\(expression))$).*"
     }
 
-    /// The text with escapes, so that a regular expression takes it literally.
+    /// Escapes regex metacharacters.
     package static func escaped(_ text: String) -> String {
         var escaped = ""
         for scalar in text.unicodeScalars {
@@ -97,18 +93,18 @@ package struct Condition: Hashable {
     package enum Subject: Hashable {
         case host, path, method, client
         case header(String), cookie(String), query(String)
-        /// What a map of this name has.
+        /// The result of the named map.
         case map(String)
-        /// The server name that a TLS client asks for, where TLS is passed through.
+        /// The SNI name, for TLS passthrough.
         case serverName
-        /// Whether the client speaks TLS, where TLS is passed through.
+        /// Whether the client sent a ClientHello, for TLS passthrough.
         case hello
     }
 
     package var subject: Subject
     /// One of these must match; for the client they are networks.
     package var patterns: [Pattern]
-    /// Whether none of them may match instead.
+    /// If true, none of the patterns may match.
     package var isNegated: Bool
 
     package init(subject: Subject, patterns: [Pattern], isNegated: Bool = false) {

@@ -1,11 +1,11 @@
-/// A value of Apus's configuration as it will be written.
+/// A value in a generated Apus configuration.
 package indirect enum Setting: Equatable, Sendable {
-    /// Text, a number or a word.
+    /// A scalar.
     case text(String)
     case list([Setting])
     case mapping(Settings)
 
-    /// The text; nil for anything else.
+    /// The scalar's string; nil for a list or mapping.
     package var text: String? { if case .text(let text) = self { text } else { nil } }
     /// The elements of a list, or the value itself as the only one.
     package var elements: [Setting] { if case .list(let elements) = self { elements } else { [self] } }
@@ -25,7 +25,7 @@ extension Setting: ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral {
     }
 }
 
-/// Keys with their values, in the order in which they are written.
+/// An ordered mapping in a generated configuration.
 package struct Settings: Equatable, Sendable {
     /// A key and its value.
     package struct Entry: Equatable, Sendable {
@@ -50,7 +50,7 @@ package struct Settings: Equatable, Sendable {
         set { self[path.split(separator: ".").map(String.init)] = newValue }
     }
 
-    /// The same for keys that may have dots themselves, such as names of header fields.
+    /// The value at a path whose keys may contain dots, such as header names.
     package subscript(path: [String]) -> Setting? {
         get {
             guard let first = path.first, let value = entries.first(where: { $0.key == first })?.value else {
@@ -81,7 +81,7 @@ package struct Settings: Equatable, Sendable {
         self[path] = all.count == 1 ? all[0] : .list(all)
     }
 
-    /// Adds the entries of another one that are missing here, at every level.
+    /// Recursively adds the entries of `other` that are missing here.
     package mutating func fill(from other: Settings) {
         for entry in other.entries {
             guard let index = entries.firstIndex(where: { $0.key == entry.key }) else {

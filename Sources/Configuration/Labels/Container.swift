@@ -2,9 +2,9 @@
 package struct Container: Sendable, Equatable {
     package struct Network: Sendable, Equatable {
         package var name: String
-        /// The container's address there.
+        /// The container's address on this network.
         package var address: String
-        /// Whether this node is in it, too.
+        /// Whether this node is also attached to the network.
         package var isShared: Bool
 
         package init(name: String, address: String, isShared: Bool) {
@@ -16,11 +16,11 @@ package struct Container: Sendable, Equatable {
     package var name: String
     package var labels: [String: String]
     package var networks: [Network]
-    /// The TCP ports that its image or whoever started it names, the lowest first.
+    /// The exposed TCP ports, in ascending order.
     package var ports: [Int]
-    /// Whether it runs, and its health check, if it has one, says that it works.
+    /// Whether the container is running and passes its health check, if it has one.
     package var isReady: Bool
-    /// Seconds since 1970 when it was made.
+    /// The creation time in Unix seconds.
     package var created: Int
 
     package init(
@@ -41,7 +41,7 @@ package struct Container: Sendable, Equatable {
 }
 
 extension Container {
-    /// Its project and its service, where Docker Compose has made it.
+    /// The Docker Compose project and service, if any.
     var service: (project: String, name: String)? {
         guard let project = labels["com.docker.compose.project"], let name = labels["com.docker.compose.service"] else {
             return nil
@@ -49,9 +49,9 @@ extension Container {
         return (project, name)
     }
 
-    /// Whether it is one of `docker compose run`, which has the labels of its service and serves nobody.
+    /// Whether `docker compose run` created the container; it then has its service's labels but serves no traffic.
     var isOneOff: Bool { labels["com.docker.compose.oneoff"]?.lowercased() == "true" }
 
-    /// What messages call it.
+    /// The name used in messages.
     var origin: String { "container \(name)" }
 }

@@ -2,13 +2,13 @@ extension ContainerGroup {
     /// Labels that name the network by which a container is reached.
     private static let networkLabels = ["apus.network", "traefik.docker.network", "traefik.swarm.network"]
 
-    /// Where the containers that are ready listen.
+    /// Builds the backends for the ready containers.
     ///
     /// - Parameters:
-    ///   - port: The port that a label says; nil for the one that a container lists.
-    ///   - portLabel: How to say the port, for reports.
-    ///   - report: Gets each container with something wrong, the label that it is about, and what to do.
-    /// - Returns: Elements of `backends`.
+    ///   - port: The port set by a label; nil uses the container's exposed port.
+    ///   - portLabel: The label that sets the port, for messages.
+    ///   - report: Called with the container, label and message of each problem.
+    /// - Returns: The entries of `backends`.
     func backends(
         port: Int?,
         portLabel: String,
@@ -20,11 +20,11 @@ extension ContainerGroup {
                 report(
                     container,
                     portLabel,
-                    "is missing: the first of the ports \(ports) is used; add this label to be sure"
+                    "is missing: using the first of the ports \(ports); add this label to choose one"
                 )
             }
             guard let port = port ?? container.ports.first else {
-                report(container, portLabel, "is missing: the container lists no port; add this label with its port")
+                report(container, portLabel, "is missing: the container exposes no port; add this label with its port")
                 return nil
             }
             guard let address = address(of: container, report) else { return nil }
@@ -44,7 +44,7 @@ extension ContainerGroup {
         }
     }
 
-    /// The container's address in a network that a label names, or in the first one that this node is in, too.
+    /// The container's address on the network named by a label, or else on the first network shared with this node.
     private func address(
         of container: Container,
         _ report: (_ container: Container, _ label: String, _ message: String) -> Void
@@ -54,11 +54,11 @@ extension ContainerGroup {
             let shared = container.networks.first(where: \.isShared)
             if shared == nil {
                 let networks = places.isEmpty ? "no network" : "networks that this node is not in (\(places))"
-                report(container, "", "is in \(networks); connect both to one")
+                report(container, "", "is in \(networks); attach the container and Apus to the same network")
             }
             return shared?.address
         }
-        // Compose puts its project's name before that of a network.
+        // Compose prefixes network names with the project name.
         let name = container.labels[label] ?? ""
         let names = [name, "\(container.service?.project ?? "")_\(name)"]
         let named = names.lazy.compactMap { name in container.networks.first { $0.name == name } }.first

@@ -1,25 +1,25 @@
-/// Containers that serve the same, so that they are backends of the same pools.
+/// Replicas of one service, which become backends of the same pools.
 struct ContainerGroup {
     /// The oldest first; never empty.
     let containers: [Container]
 
-    /// Whose labels count: while a service is replaced, its containers may have different ones.
+    /// The container whose labels apply; labels may differ during a redeployment.
     var newest: Container { containers[containers.count - 1] }
 
-    /// What people call them: `service web of shop`, or `container blog`.
+    /// The name used in messages: `service web of shop` or `container blog`.
     var origin: String {
         guard let service = containers[0].service else { return containers[0].origin }
         return "service \(service.name) of \(service.project)"
     }
 
-    /// The name of their main pool.
+    /// The name of the group's default pool.
     var pool: String {
         guard let service = containers[0].service else { return "container" }
         let name = Names.nameLike(service.name, length: 32)
         return Names.isName(name) ? name : "service"
     }
 
-    /// The groups of containers that have labels for this node: those of one Compose service, and those with the same routes.
+    /// Groups the enabled containers by Compose service, then merges groups with identical routes.
     static func groups(of containers: [Container]) -> [Self] {
         let labelled = containers.filter(\.isLabelled).sorted { ($0.created, $0.name) < ($1.created, $1.name) }
         let services = joined(labelled.map { [$0] }) { group in
@@ -30,7 +30,7 @@ struct ContainerGroup {
         }
     }
 
-    /// Joins groups with the same key, at the place of the first; those without one stay alone.
+    /// Merges groups with the same key at the position of the first; groups without a key stay separate.
     private static func joined(_ groups: [[Container]], by key: ([Container]) -> String?) -> [[Container]] {
         var all: [[Container]] = []
         var places: [String: Int] = [:]
@@ -49,7 +49,7 @@ struct ContainerGroup {
 }
 
 extension Container {
-    /// Whether its own labels are Apus's, which then count in place of Traefik's.
+    /// Whether the container has Apus labels, which replace its Traefik labels.
     var hasOwnLabels: Bool {
         labels.keys.contains { label in
             let name = label.lowercased()
@@ -57,10 +57,10 @@ extension Container {
         }
     }
 
-    /// The labels of this name, in capitals or not, and what each says; nil as an answer is neither yes nor no.
+    /// The labels with this name, ignoring case, and their boolean values; nil for an invalid value.
     private func answers(to name: String) -> [(label: String, isYes: Bool?)] {
         labels.filter { $0.key.lowercased() == name }.sorted { $0.key < $1.key }.map { label, value in
-            // Files of labels keep the quotes around values.
+            // Label files keep the quotes around values.
             let word = value.lowercased().filter { !"\"' ".contains($0) }
             return switch word {
             case "", "1", "t": (label, true)
@@ -72,13 +72,13 @@ extension Container {
 
     func isOff(_ name: String) -> Bool { answers(to: name).contains { $0.isYes == false } }
 
-    /// A label that may be meant to hide the container, but does not say so.
+    /// An `enable` label with an invalid value, which may be meant to disable the container.
     var unclearSwitch: String? {
         let names = hasOwnLabels ? ["apus.enable"] : ["apus.enable", "traefik.enable"]
         return names.flatMap(answers).first { $0.isYes == nil }?.label
     }
 
-    /// Whether labels say that it is to be served.
+    /// Whether the labels ask for the container to be served.
     fileprivate var isLabelled: Bool {
         guard !isOneOff, !isOff("apus.enable") else { return false }
         if hasOwnLabels { return true }
@@ -89,9 +89,9 @@ extension Container {
             }
     }
 
-    /// The labels that say which requests are for it, and who may send them; nil without any.
+    /// The routing and access control labels as one string; nil without a route.
     ///
-    /// A copy that says less of who may must not open the others, as it would where its labels count for all of them.
+    /// Access control is included so that a less restricted replica cannot lift the restrictions of the others.
     fileprivate var claims: String? {
         let (routes, guards) =
             hasOwnLabels ? ("apus.route", "apus.listener") : ("traefik.http.routers.", "traefik.http.middlewares.")

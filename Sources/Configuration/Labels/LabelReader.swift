@@ -1,16 +1,16 @@
-/// Reads the labels of containers: Apus's own, and those of Traefik.
+/// Parses Apus and Traefik container labels.
 package struct LabelReader: Sendable {
-    /// Names of the listeners that containers may add routes to; those that name none get the first.
+    /// The listeners that accept container routes; the first is the default.
     let listeners: [String]
     let checkRegex: @Sendable (String) -> String?
     let checkFile: @Sendable (ConfiguredFile) -> [FileProblem]
 
-    /// A reader for the containers of one engine.
+    /// Creates a reader for the containers of one engine.
     ///
     /// - Parameters:
-    ///   - listeners: Names of the listeners that containers may add routes to; those that name none get the first.
-    ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid.
-    ///   - checkFile: Gives what is wrong with the hash of a password.
+    ///   - listeners: The listeners that accept container routes; the first is the default.
+    ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
+    ///   - checkFile: Returns the problems with a password hash.
     package init(
         listeners: [String],
         checkRegex: @escaping @Sendable (String) -> String?,
@@ -19,7 +19,7 @@ package struct LabelReader: Sendable {
         (self.listeners, self.checkRegex, self.checkFile) = (listeners, checkRegex, checkFile)
     }
 
-    /// What the labels of all containers add to the configuration, and those that are left out.
+    /// Returns the configuration fragments for all containers, and an error for each ignored label.
     package func parts(of containers: [Container]) -> (parts: [ConfigurationPart], faults: [PartFault]) {
         let middlewares = TraefikLabels.middlewares(of: containers)
         var faults: [PartFault] = []

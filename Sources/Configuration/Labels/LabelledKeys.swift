@@ -1,10 +1,10 @@
-/// Keys of a route or a pool, each with the label that it comes from.
+/// Route or pool settings that remember which label set each key.
 struct LabelledKeys {
     private(set) var settings = Settings()
     /// The labels in their order, each with the path of a key.
     private var labels: [(path: [String], name: String)] = []
 
-    /// Sets a key; an empty label stands for none.
+    /// Sets a key; `label` is empty if the value comes from no label.
     mutating func set(_ path: [String], _ value: Setting, by label: String = "") {
         settings[path] = value
         labels.append((path, label))
@@ -16,31 +16,31 @@ struct LabelledKeys {
         labels.append((path, label))
     }
 
-    /// Gives a key another value, which is still its label's.
+    /// Replaces a value, which stays attributed to the same label.
     mutating func replace(_ path: [String], _ value: Setting?) { settings[path] = value }
 
-    /// Takes away what a label has set, and gives the paths.
+    /// Removes the keys that a label set and returns their paths.
     mutating func removeAll(of label: String) -> [[String]] {
         let paths = labels.filter { $0.name == label }.map(\.path)
-        // Its place stays, since trees name labels by their numbers.
+        // Keep the label's entry, since source locations refer to labels by index.
         for path in paths { settings[path] = nil }
         return paths
     }
 
-    /// The keys as they would be read from a file, in which each label stands in the line of its number.
+    /// The settings as a YAML tree, in which a value's line number is the number of its label.
     var tree: Tree { Tree(.mapping(settings), locating: location) }
 
     /// The first label; nil without any.
     var firstLabel: String? { labels.first { !$0.name.isEmpty }?.name }
 
-    /// The label at a place in ``tree``; nil where none has said that.
+    /// The label for a location in ``tree``; nil if no label set that value.
     func label(at location: SourceLocation) -> String? {
         guard labels.indices.contains(location.line - 1) else { return nil }
         let name = labels[location.line - 1].name
         return name.isEmpty ? nil : name
     }
 
-    /// A key's place is that of the label that has set it, or else of the first one below it.
+    /// The location of the label that set a key, or else of the first label that set a nested key.
     private func location(of path: [String]) -> SourceLocation {
         guard !path.isEmpty else { return SourceLocation(line: 0, column: 1) }
         let index =

@@ -1,11 +1,11 @@
-/// Makes a part of the configuration of what the labels of a group of containers say.
+/// Builds a configuration fragment from the labels of a container group.
 ///
-/// All keys are read as those of a file would be, so that a wrong label is left out by itself. Where it may restrict access,
-/// its route answers 503.
+/// Keys are validated as in a file, and invalid labels are dropped one by one. If a dropped label might restrict
+/// access, its route responds 503.
 struct LabelledPart {
-    /// Labels of a container.
+    /// The maximum number of labels per container.
     private static let labelMax = 1_000
-    /// Rounds in which labels that are wrong are left out: what is wrong without them is found in the next one.
+    /// Dropping invalid labels can expose further errors, which the next pass finds.
     private static let roundMax = 8
 
     private let group: ContainerGroup
@@ -13,16 +13,15 @@ struct LabelledPart {
     private let reader: LabelReader
     private var site: LabelledSite
     private var found: [PartFault] = []
-    /// Whether all that the labels ask for is served.
     private var isWhole = true
 
-    /// Reads the labels.
+    /// Parses the labels.
     ///
     /// - Parameters:
-    ///   - group: Whose part it is.
-    ///   - containers: All that there are.
-    ///   - middlewares: Traefik's, of all containers.
-    ///   - reader: Knows the listeners, and checks texts.
+    ///   - group: The containers to build the fragment for.
+    ///   - containers: All containers of the engine.
+    ///   - middlewares: The Traefik middlewares of all containers.
+    ///   - reader: Provides the listener names and validators.
     init(
         of group: ContainerGroup,
         among containers: [Container],
@@ -33,10 +32,10 @@ struct LabelledPart {
         let labels = group.newest.labels
         if labels.count > Self.labelMax {
             site = LabelledSite()
-            site.leaveOut("", "has more than \(Self.labelMax) labels, so that none is read; remove some")
+            site.leaveOut("", "has more than \(Self.labelMax) labels, so all are ignored; remove some")
         } else {
             let own = TraefikLabels(labels)
-            // Many call theirs `auth`.
+            // The container's own middlewares win, since names such as `auth` are common.
             let all = own.middlewares.merging(middlewares) { own, _ in own }
             let traefik = LabelledSite(traefik: own, middlewares: all, listeners: reader.listeners)
             site = group.newest.hasOwnLabels ? LabelledSite(own: labels) : traefik
@@ -45,12 +44,12 @@ struct LabelledPart {
             }
         }
         if let label = group.newest.unclearSwitch {
-            site.leaveOut(label, "must be true or false, so that its routes answer 503")
+            site.leaveOut(label, "must be true or false; until then its routes respond 503")
             site.close()
         }
     }
 
-    /// Labels that are left out.
+    /// An error for each ignored label.
     var faults: [PartFault] {
         found.map { fault in
             var fault = fault
@@ -64,12 +63,12 @@ struct LabelledPart {
         if !found.contains(fault) { found.append(fault) }
     }
 
-    /// Makes the part; nil where nothing can be served.
+    /// Returns the fragment, or nil if nothing can be served.
     mutating func make() -> ConfigurationPart? {
         namePools()
         let pools = readPools()
         site.routes = site.routes.map { checked($0, pools) }
-        // Its requests would go to another route of the same containers, which lets everybody in.
+        // A dropped route's requests would fall through to an unrestricted route of the same containers.
         if site.routes.contains(where: { $0.isLost && $0.isGuarded }) { site.close() }
         isWhole = isWhole && !site.routes.isEmpty && site.routes.allSatisfy { !$0.isLost && !$0.isClosed }
         for fault in site.faults { leaveOut(fault.label, of: group.newest, fault.message) }
@@ -93,7 +92,7 @@ struct LabelledPart {
                     leaveOut(
                         "apus.listener",
                         of: group.newest,
-                        "must be a listener that takes containers' routes, which are \(names), got \(Shown.text(listener))"
+                        "must be a listener that accepts container routes (\(names)), got \(Shown.text(listener))"
                     )
                     continue
                 }
@@ -121,7 +120,7 @@ struct LabelledPart {
     /// Keys of a route that name a pool.
     private static let poolPaths = [["pool"], ["forward_auth", "pool"], ["mirror", "pool"]]
 
-    /// Gives routes the names that pools will have; one that no label describes is another container's.
+    /// Assigns final pool names to the routes; a pool that no label defines refers to another container.
     private mutating func namePools() {
         for index in site.routes.indices {
             let settings = site.routes[index].keys.settings
@@ -152,7 +151,7 @@ struct LabelledPart {
                     leaveOut(
                         label,
                         of: group.newest,
-                        "is for a pool that no route leads to; name it in one, or remove this"
+                        "configures an unused pool; use the pool in a route, or remove this label"
                     )
                 }
                 continue
@@ -168,13 +167,13 @@ struct LabelledPart {
                 continue
             }
             var reports: [(container: Container, label: String, message: String)] = []
-            // A container that serves others says its port itself.
+            // A container referenced by another one declares its own port.
             let said = pool.owner.flatMap { _ in owners.newest.labels["apus.pool.port"].flatMap(Quantity.integer) }
             var backends = owners.backends(port: pool.port ?? said, portLabel: portLabel(of: pool)) {
                 reports.append(($0, $1, $2))
             }
             for report in reports { leaveOut(report.label, of: report.container, report.message) }
-            // Containers may share the address of one of them.
+            // Several containers may share one address.
             var addresses: Set<String> = []
             backends = backends.filter { addresses.insert($0.settings["address"]?.text ?? "").inserted }
             backends = backends.compactMap { readBackend($0) }
@@ -204,16 +203,16 @@ struct LabelledPart {
         return isKnown(missing, among: Pool.keys) ? keys : nil
     }
 
-    /// Draws the conclusions from keys that could not be read; false where the rest is of no use.
+    /// Handles dropped keys, and returns false if the remaining settings are unusable.
     private mutating func isKnown(_ missing: [[String]], among keys: [String]) -> Bool {
-        // A key at the wrong place may be one that restricts access.
+        // A misplaced key might restrict access.
         if missing.contains(where: { $0.first.map { !keys.contains($0) } ?? false }) { site.close() }
         guard missing.contains([]) else { return true }
         isWhole = false
         return false
     }
 
-    /// How a container says the port of a pool.
+    /// The label that sets a pool's port.
     private func portLabel(of pool: LabelledPool) -> String {
         if !pool.portLabel.isEmpty { return pool.portLabel }
         if pool.owner != nil { return "apus.pool.port" }
@@ -222,13 +221,13 @@ struct LabelledPart {
         return pool.name.isEmpty ? "apus.pool.port" : "apus.pools.\(pool.name).port"
     }
 
-    /// The containers of a Compose service, of the same project if that has one, or a container by its name.
+    /// Finds containers by Compose service name, preferring the same project, or else by container name.
     private func owners(named name: String) -> ContainerGroup? {
         let services = containers.filter { $0.service?.name == name && !$0.isOneOff }
         let project = group.newest.service?.project
         let near = services.filter { $0.service?.project == project }
         let all = [near, services, containers.filter { $0.name == name }].first { !$0.isEmpty } ?? []
-        // Services of several projects would be strangers to one another.
+        // Services of different projects are unrelated, so the name is ambiguous.
         guard !all.isEmpty, Set(all.map { $0.service?.project }).count == 1 else { return nil }
         return ContainerGroup(containers: all)
     }
@@ -237,7 +236,7 @@ struct LabelledPart {
 
     private mutating func checked(_ route: LabelledRoute, _ pools: [String: LabelledKeys]) -> LabelledRoute {
         var route = route
-        // Copies are not worth a route.
+        // An unavailable mirror pool must not disable the route.
         if let copies = route.keys.settings["mirror.pool"]?.text, pools[copies] == nil {
             route.keys.replace(["mirror"], nil)
         }
@@ -248,14 +247,14 @@ struct LabelledPart {
             var refusal = route.refusal.keys
             if !check(&refusal, at: "listeners.routes", by: read).isEmpty { route.isLost = true }
         }
-        // Without conditions its refusal would answer the requests for all other sites.
+        // Without a match, the 503 route would capture the requests of all other sites.
         if route.isClosed, route.keys.settings["match"] == nil { route.isLost = true }
         return route
     }
 
-    /// Takes away labels that a reader of the configuration refuses, and reports them.
+    /// Removes and reports the labels that fail validation.
     ///
-    /// - Returns: The paths of the keys that are gone; an empty one for a fault that no label has by itself.
+    /// - Returns: The paths of the removed keys; an empty path for an error that no single label caused.
     private mutating func check(_ keys: inout LabelledKeys, at schemaPath: String, by read: (Field) -> Void)
         -> [[String]]
     {
@@ -270,7 +269,7 @@ struct LabelledPart {
             for error in errors {
                 let label = keys.label(at: error.location)
                 labels.insert(label ?? "")
-                // A key that is missing only since a label is left out is not worth a word.
+                // Do not report a key that is missing only because a label was dropped.
                 guard label != nil || missing.isEmpty else { continue }
                 let place = label == nil && !error.path.isEmpty ? "\(error.path): " : ""
                 leaveOut(label ?? "", of: group.newest, place + error.message)

@@ -1,5 +1,5 @@
 extension [LabelledRoute] {
-    /// Adds routes of a router that comes behind all of these.
+    /// Appends the routes of a lower-priority router.
     mutating func addBehind(_ more: Self) {
         let former = self
         self += more.flatMap(\.byListener).compactMap { route in
@@ -9,7 +9,7 @@ extension [LabelledRoute] {
 }
 
 extension LabelledRoute {
-    /// One for each of its listeners.
+    /// One copy of the route per listener.
     fileprivate var byListener: [Self] {
         listeners.map { listener in
             var route = self
@@ -18,9 +18,9 @@ extension LabelledRoute {
         }
     }
 
-    /// What is left of a router's route behind this one, which comes first by its priority; nil for nothing.
+    /// Returns the part of a lower-priority route that this one does not shadow; nil if nothing remains.
     ///
-    /// Listeners put the longer path first. So where this route restricts access, a later one must not have requests of its own.
+    /// Listeners try longer paths first, so the other route could otherwise bypass this route's access control.
     fileprivate func rest(of other: Self) -> Self? {
         let own = keys.settings["match"]?.settings ?? Settings()
         let others = other.keys.settings["match"]?.settings ?? Settings()
@@ -33,7 +33,7 @@ extension LabelledRoute {
             guard path == prefix && other.stringPrefix == nil || path.hasPrefix(prefix + "/") else { return other }
         }
         guard let hosts = own["host"]?.elements else { return nil }
-        // A route for all hosts comes behind those for one in any case.
+        // A route for all hosts always ranks after host-specific routes.
         guard let wanted = others["host"]?.elements else { return other }
         let left = wanted.filter { !hosts.contains($0) }
         guard !left.isEmpty else { return nil }

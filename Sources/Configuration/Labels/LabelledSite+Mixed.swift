@@ -1,5 +1,5 @@
 extension LabelledSite {
-    /// Closes the site if its Apus labels drop a restriction of the container's Traefik labels, which they replace.
+    /// Blocks all routes if the Apus labels drop a restriction of the Traefik labels that they replace.
     mutating func requireRestrictions(of traefik: LabelledSite) {
         let problem = "replaces the container's Traefik labels"
         if let route = routes.first(where: { $0.keys.settings["match"] == nil }),

@@ -1,4 +1,4 @@
-// Apus's own labels, which name keys of the configuration as they are: `apus.pool.health_check.path`.
+// Apus labels, which mirror configuration keys: `apus.pool.health_check.path`.
 
 extension LabelledSite {
     /// Keys whose values are lists; none of their elements has a comma.
@@ -20,14 +20,14 @@ extension LabelledSite {
             case ("routes", 3...): set(words[2...], of: words[1], to: value, by: label)
             case ("pool", 2...): setPool(words[1...], of: "", to: value, by: label)
             case ("pools", 3...): setPool(words[2...], of: words[1], to: value, by: label)
-            // Read for each container by itself.
+            // These are read per container.
             case ("backend", 2), ("network", 1), ("listener", 1): break
             case _ where label.lowercased() == "apus.enable": break
             default:
                 hasUnknown = true
                 leaveOut(
                     label,
-                    "is no label of Apus, so its routes answer 503; they begin with apus.route., apus.routes.NAME., "
+                    "is unknown, so its routes respond 503; Apus labels begin with apus.route., apus.routes.NAME., "
                         + "apus.pool., apus.pools.NAME. or apus.backend., or are apus.listener, apus.network and apus.enable"
                 )
             }
@@ -35,20 +35,20 @@ extension LabelledSite {
         if let listener = labels["apus.listener"] {
             for index in routes.indices { routes[index].listeners = [listener] }
         }
-        // Its name may be another route's with a slip, which then lets everybody in.
+        // The name may be a misspelling of another route, which would then be unprotected.
         for route in routes where route.isGuarded && route.keys.settings["match"] == nil && routes.count > 1 {
             hasUnknown = true
             let beginning = route.name.isEmpty ? "apus.route" : "apus.routes.\(Shown.line(route.name))"
             leaveOut(
                 route.keys.firstLabel ?? "",
-                "is for a route without a match, so that all routes answer 503; correct its name, or add "
+                "is for a route without a match, so all routes respond 503; correct its name, or add "
                     + "\(beginning).match.path_prefix=/"
             )
         }
-        // It may have been meant to keep somebody out.
+        // The unknown label may have been meant to restrict access.
         if hasUnknown { close() }
         if routes.isEmpty {
-            leaveOut("", "has no route; say which requests are for it, such as apus.route.match.host=shop.example.com")
+            leaveOut("", "has no route; add a label such as apus.route.match.host=shop.example.com")
         }
     }
 
@@ -91,7 +91,7 @@ extension LabelledSite {
 }
 
 extension String {
-    /// The elements of a list that is written with commas.
+    /// The trimmed elements of a comma-separated list.
     var labelElements: [String] {
         split(separator: ",").map { element in
             let text = element.drop(while: \.isWhitespace)

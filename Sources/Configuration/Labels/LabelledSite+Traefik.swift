@@ -1,18 +1,18 @@
 extension LabelledSite {
-    /// Listeners as Traefik's manual calls its entry points; they stand for the usual one where there is none of that name.
+    /// Traefik's conventional entry point names, which map to the default listener unless one has that name.
     private static let usualEntrances: Set<String> = ["web", "websecure", "http", "https"]
     /// The most routes that the routers of one container may expand to.
     private static let routeLimit = 1_000
 
-    /// Reads the labels that begin with `traefik.`.
+    /// Parses the labels that begin with `traefik.`.
     ///
     /// - Parameters:
-    ///   - labels: A container's.
-    ///   - middlewares: Those of all containers.
-    ///   - listeners: Those that take routes.
+    ///   - labels: The labels of one container.
+    ///   - middlewares: The middlewares of all containers.
+    ///   - listeners: The listeners that accept container routes.
     init(traefik labels: TraefikLabels, middlewares: TraefikLabels.Objects, listeners: [String]) {
         for label in labels.others {
-            leaveOut(label, "is for another protocol than HTTP; write a listener for it into the node's configuration")
+            leaveOut(label, "is for a protocol other than HTTP; add a listener for it to the configuration file")
         }
         let services = labels.services.keys.sorted()
         for name in services { readService(services.count == 1 ? "" : name, labels.services[name] ?? []) }
@@ -29,7 +29,7 @@ extension LabelledSite {
                 return
             }
             if plain.contains(router.name), plain.count < routers.count {
-                // Both may be on one listener here, where requests with TLS must not pass by what the other one asks.
+                // Both routers may share a listener, and TLS requests must not bypass the TLS router's restrictions.
                 let own = more.filter(\.isRedirect)
                 redirects += own
                 if own.isEmpty { unprotected += more }
@@ -40,18 +40,18 @@ extension LabelledSite {
         routes.addBehind(unprotected)
         routes = redirects + routes
         if labels.routers.isEmpty {
-            leaveOut("", "has no router; say which requests are for it, by traefik.http.routers.NAME.rule")
+            leaveOut("", "has no router; add the label traefik.http.routers.NAME.rule")
         }
     }
 
-    /// The listeners that a router's entry points stand for; nil, after a report, where one could be open to more clients.
+    /// Maps a router's entry points to listeners; reports an error and returns nil if the default could widen access.
     mutating func entrances(_ option: TraefikLabels.Option, among listeners: [String]) -> [String]? {
         let names = option.value.labelElements
         let known = names.filter(listeners.contains)
         if !known.isEmpty || names.allSatisfy({ Self.usualEntrances.contains($0.lowercased()) }) { return known }
         leaveOut(
             option.label,
-            "names no listener that takes containers' routes, so its router is left out; those that do are "
+            "names no listener that accepts container routes, so its router is ignored; use one of: "
                 + listeners.joined(separator: ", ")
         )
         return nil
@@ -59,7 +59,7 @@ extension LabelledSite {
 
     // MARK: Services
 
-    /// What options of a service are called in a pool.
+    /// Maps Traefik service options to pool keys.
     private static let poolKeys = [
         "healthcheck.path": "health_check.path", "healthcheck.interval": "health_check.interval",
         "healthcheck.timeout": "health_check.timeout", "healthcheck.port": "health_check.port",
@@ -68,7 +68,7 @@ extension LabelledSite {
         "sticky.cookie.secure": "sticky.cookie.secure", "sticky.cookie.samesite": "sticky.cookie.same_site",
         "sticky.cookie.path": "sticky.cookie.path", "sticky.cookie.domain": "sticky.cookie.domain",
     ]
-    /// Options that say what Apus does anyway.
+    /// Options that match Apus's default behavior.
     private static let poolDefaults: Set<String> = ["passhostheader", "sticky.cookie.httponly"]
 
     private mutating func readService(_ pool: String, _ options: [TraefikLabels.Option]) {
@@ -81,7 +81,7 @@ extension LabelledSite {
             case "server.scheme" where option.value.lowercased() == "h2c":
                 pools[index].keys.set(["protocol"], "h2", by: option.label)
             case "server.scheme":
-                // Without any key of its own, it is spoken as by default.
+                // An empty mapping enables TLS with default settings.
                 pools[index].keys.set(["tls"], .mapping(Settings()), by: option.label)
             case "sticky", "sticky.cookie":
                 if option.isTrue, pools[index].keys.settings["sticky"] == nil {
@@ -90,7 +90,7 @@ extension LabelledSite {
             case _ where Self.poolDefaults.contains(key) && option.isTrue: break
             default:
                 guard let path = Self.poolKeys[key] else {
-                    leaveOut(option.label, "has no counterpart; remove it, or use a label of Apus")
+                    leaveOut(option.label, "is not supported; remove it, or use an Apus label")
                     continue
                 }
                 let isDuration = ["healthcheck.interval", "healthcheck.timeout"].contains(key)

@@ -1,28 +1,28 @@
-/// What the labels of a container ask for.
+/// The routes and pools that a container's labels define.
 struct LabelledSite {
     var routes: [LabelledRoute] = []
-    /// Besides the main one, whose name is empty, those that labels name.
+    /// The default pool, whose name is empty, followed by the named pools.
     var pools = [LabelledPool(name: "")]
-    /// Labels that are left out.
+    /// An error for each ignored label.
     private(set) var faults: [(label: String, message: String)] = []
 
-    /// Notes what is wrong with a label, and what to do about it.
+    /// Records an error for a label, once.
     mutating func leaveOut(_ label: String, _ message: String) {
         guard !faults.contains(where: { $0.label == label && $0.message == message }) else { return }
         faults.append((label, message))
     }
 
-    /// The text of another program's label; nil, after a report, for one that would stand for something of a request here.
+    /// Returns a Traefik label's value as a literal; reports an error and returns nil if it contains an Apus variable.
     mutating func literal(_ text: String, of label: String) -> Setting? {
         guard Template(text).hasValues else { return .text(text) }
-        leaveOut(label, "has a name in ${}, which stands for something of a request here; write it as a label of Apus")
+        leaveOut(label, "contains ${}, which Apus would expand as a request variable; use an Apus label")
         return nil
     }
 
-    /// Lets nobody in by any of its routes.
+    /// Makes every route respond 503.
     mutating func close() { for index in routes.indices { routes[index].isClosed = true } }
 
-    /// The place of a pool, which is made where there is none of this name yet.
+    /// Returns the index of the named pool, creating the pool if needed.
     mutating func pool(_ name: String) -> Int {
         if let index = pools.firstIndex(where: { $0.name == name }) { return index }
         pools.append(LabelledPool(name: name))
@@ -31,31 +31,29 @@ struct LabelledSite {
 }
 
 struct LabelledRoute {
-    /// What labels call it; empty where they need no name.
+    /// The name used in labels; empty for the default route.
     var name = ""
-    /// As in `routes` of the file.
+    /// The same keys as an entry of `routes`.
     var keys = LabelledKeys()
-    /// The listeners that it is added to; empty for the usual one.
+    /// The listeners that get the route; empty for the default listener.
     var listeners: [String] = []
-    /// Whether something that restricts access cannot be applied, so that it answers 503.
+    /// Whether the route responds 503 because an access restriction cannot be applied.
     var isClosed = false
-    /// Whether it is not known which requests it is for.
+    /// Whether the match could not be parsed.
     var isLost = false
     /// The `PathPrefix` that its `path_regex` stands for, which determines its rank among other routes.
     var stringPrefix: String?
 
-    /// Keys that can be left out without letting anybody in.
+    /// Keys that can be dropped without weakening access control.
     private static let harmlessKeys = Set(Route.actionKeys + Answers.keys + ["cors", "request_id"])
         .subtracting(guardKeys)
     private static let guardKeys = ["basic_auth", "forward_auth", "jwt", "openid", "ban", "rate_limit", "client_limit"]
 
-    /// Whether it restricts access.
     var isGuarded: Bool { isClosed || Self.guardKeys.contains { keys.settings[$0] != nil } }
 
-    /// Whether it sends clients elsewhere.
     var isRedirect: Bool { keys.settings["redirect"] != nil }
 
-    /// Draws the conclusions from keys that could not be read; an empty path stands for all of them together.
+    /// Blocks or invalidates the route depending on which keys were dropped; an empty path means the whole route.
     mutating func miss(_ paths: [[String]]) {
         for path in paths {
             switch path.first {
@@ -66,7 +64,7 @@ struct LabelledRoute {
         }
     }
 
-    /// The same requests, answered 503.
+    /// A route with the same match that responds 503.
     var refusal: Self {
         var route = Self(name: name, listeners: listeners)
         if let match = keys.settings["match"] { route.keys.set(["match"], match) }
@@ -76,13 +74,13 @@ struct LabelledRoute {
 }
 
 struct LabelledPool {
-    /// What labels call it.
+    /// The name used in labels.
     var name: String
-    /// As in `pools` of the file, but for the backends.
+    /// The same keys as an entry of `pools`, except for `backends`.
     var keys = LabelledKeys()
-    /// The containers' port; nil for the one that they list.
+    /// The container port; nil uses the exposed port.
     var port: Int?
     var portLabel = ""
-    /// The Compose service or the container that serves, where that is another one.
+    /// The other Compose service or container that provides the backends, if any.
     var owner: String?
 }

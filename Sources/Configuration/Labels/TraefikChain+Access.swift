@@ -1,8 +1,8 @@
 extension TraefikChain {
-    /// Reports options that restrict access and cannot be applied.
+    /// Blocks the route and reports an access control option that cannot be applied.
     mutating func refuse(_ option: Option, _ site: inout LabelledSite, _ remedy: String) {
         route.isClosed = true
-        site.leaveOut(option.label, "cannot be applied, so its route answers 503; \(remedy)")
+        site.leaveOut(option.label, "cannot be applied, so its route responds 503; \(remedy)")
     }
 
     mutating func askForPassword(_ options: [Option], _ site: inout LabelledSite) {
@@ -24,7 +24,7 @@ extension TraefikChain {
                     route.keys.append("authorization", to: ["request_headers", "remove"], by: option.label)
                 }
             case "usersfile":
-                refuse(option, &site, "labels name no files; write the users as a label, or basic_auth on the listener")
+                refuse(option, &site, "labels cannot name files; use a users label, or basic_auth on the listener")
             default: refuse(option, &site, "remove it")
             }
         }
@@ -48,7 +48,7 @@ extension TraefikChain {
                 route.keys.set(["forward_auth", "path"], .text(path), by: option.label)
             case "authresponseheaders": setList(["forward_auth", "copy_headers"], option)
             case "authrequestheaders": setList(["forward_auth", "send_headers"], option)
-            // The listener says which proxies are trusted.
+            // Trusted proxies are configured on the listener.
             case "trustforwardheader": break
             default: refuse(option, &site, "remove it")
             }
@@ -56,7 +56,7 @@ extension TraefikChain {
     }
 
     mutating func limitClients(_ options: [Option], _ site: inout LabelledSite) {
-        // The requests of a rule that cannot be read would go to another route of the container, which lets everybody in.
+        // Requests for an invalid rule would fall through to an unrestricted route of the container.
         if route.isLost { route.isClosed = true }
         for option in options {
             let networks = option.value.labelElements
@@ -80,7 +80,7 @@ extension TraefikChain {
             case "sourcecriterion.requesthost":
                 if option.isTrue { route.keys.set(["rate_limit", "key"], "${host}", by: option.label) }
             default:
-                site.leaveOut(option.label, "has no counterpart: clients are told apart by their addresses; remove it")
+                site.leaveOut(option.label, "is not supported: clients are identified by IP address; remove it")
             }
         }
     }

@@ -1,23 +1,23 @@
 extension TraefikChain {
-    /// Options that are a field of answers with the label's value.
+    /// Options that set a response header to the label's value.
     private static let fields = [
         "customframeoptionsvalue": "X-Frame-Options", "custombrowserxssvalue": "X-XSS-Protection",
         "contentsecuritypolicy": "Content-Security-Policy",
         "contentsecuritypolicyreportonly": "Content-Security-Policy-Report-Only", "referrerpolicy": "Referrer-Policy",
         "permissionspolicy": "Permissions-Policy",
     ]
-    /// Options that are a field of answers where they are true.
+    /// Boolean options that set a fixed response header.
     private static let switches = [
         "framedeny": (name: "X-Frame-Options", value: "DENY"),
         "contenttypenosniff": (name: "X-Content-Type-Options", value: "nosniff"),
         "browserxssfilter": (name: "X-XSS-Protection", value: "1; mode=block"),
     ]
-    /// What options for pages of other origins are called in `cors`.
+    /// Maps Traefik's CORS options to `cors` keys.
     private static let origins = [
         "accesscontrolalloworiginlist": "origins", "accesscontrolallowmethods": "methods",
         "accesscontrolallowheaders": "headers", "accesscontrolexposeheaders": "expose_headers",
     ]
-    /// Options that say what Apus does anyway, or that belong to another one.
+    /// Options that match Apus's default behavior or are read together with another option.
     private static let needless: Set<String> = [
         "addvaryheader", "forcestsheader", "isdevelopment", "stsincludesubdomains", "stspreload",
     ]
@@ -62,13 +62,13 @@ extension TraefikChain {
             if option.isTrue { precede { $0.set(["redirect", "scheme"], "https", by: option.label) } }
         case "allowedhosts":
             route.isClosed = true
-            site.leaveOut(option.label, "has no counterpart, so its route answers 503; name the hosts in the rule")
+            site.leaveOut(option.label, "is not supported, so its route responds 503; name the hosts in the rule")
         case _ where Self.needless.contains(key): break
-        default: site.leaveOut(option.label, "has no counterpart here; remove it, or use a label of Apus")
+        default: site.leaveOut(option.label, "is not supported; remove it, or use an Apus label")
         }
     }
 
-    /// Sets a field, or removes it where the value is empty.
+    /// Sets a header, or removes it if the value is empty.
     private mutating func set(
         _ name: String,
         to value: String,
@@ -80,14 +80,14 @@ extension TraefikChain {
             route.keys.append(.text(name), to: [changes, "remove"], by: option.label)
             return
         }
-        // The backend's host has a key of its own.
+        // The Host header is set with `rewrite.host`.
         let path = changes == "request_headers" && name == "host" ? ["rewrite", "host"] : [changes, "set", name]
         if let value = site.literal(value, of: option.label) { route.keys.set(path, value, by: option.label) }
     }
 }
 
 extension String {
-    /// What stands behind a beginning; nil for a text that begins otherwise.
+    /// The rest of the string after a prefix; nil if the prefix is absent.
     fileprivate func suffix(behind beginning: String) -> String? {
         hasPrefix(beginning) ? String(dropFirst(beginning.count)) : nil
     }

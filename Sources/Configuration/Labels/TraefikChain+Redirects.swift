@@ -1,5 +1,5 @@
 extension TraefikChain {
-    /// Statuses that keep a request's method, as Traefik does.
+    /// A redirect status that preserves the request method, as in Traefik.
     private static func status(_ options: [Option]) -> Setting {
         options.contains { $0.rest == "permanent" && $0.isTrue } ? "308" : "307"
     }
@@ -13,7 +13,7 @@ extension TraefikChain {
         }
     }
 
-    /// Writes an expression for whole URLs as a redirect, where it replaces no more than scheme, host and the path's beginning.
+    /// Converts `redirectregex` to a redirect if it changes only the scheme, host and path prefix.
     mutating func redirectByExpression(_ options: [Option], _ site: inout LabelledSite) {
         guard let expression = options.first(where: { $0.rest == "regex" }),
             let replacement = options.first(where: { $0.rest == "replacement" })
@@ -35,7 +35,7 @@ extension TraefikChain {
         precede(for: match) { keys in
             let target = change.target.isEmpty ? String(host.dropFirst("www.".count)) : change.target
             keys.set(["redirect", "scheme"], .text(change.scheme), by: replacement.label)
-            // A redirect of nothing but the scheme passes by those who have come by it.
+            // A scheme-only redirect skips requests that already use that scheme.
             if target != host { keys.set(["redirect", "host"], .text(target), by: replacement.label) }
             if !change.path.isEmpty {
                 keys.set(["redirect", "path"], .text(change.path + "${path}"), by: replacement.label)
@@ -45,14 +45,14 @@ extension TraefikChain {
     }
 }
 
-/// What an expression for whole URLs and its replacement change, in the forms that people use.
+/// A `redirectregex` pattern and replacement in one of the common forms.
 private struct URLChange {
-    /// The host that it is for; nil for the one that begins with `www.`.
+    /// The host to match; nil for the one that begins with `www.`.
     var host: String?
     var scheme: String
-    /// The new host; empty for the same without `www.`.
+    /// The new host; empty to strip `www.`.
     var target: String
-    /// What is put before the path.
+    /// The prefix added to the path.
     var path: String
 
     /// Nil for any other form.
@@ -63,7 +63,7 @@ private struct URLChange {
             ),
             let new = replacement.wholeMatch(of: #/(https?):\/\/([A-Za-z0-9.\-]*)((?:\/[^$\/]+)*)(\/)?\$\{?([0-9])\}?/#)
         else { return nil }
-        // A group around the scheme has the first number.
+        // A group around the scheme is capture group 1.
         let isGroup = old.output.1 != nil && !expression.contains("(?:http")
         guard new.output.5 == (isGroup ? "2" : "1") else { return nil }
         let written = old.output.2.filter { $0 != "\\" }
@@ -71,7 +71,7 @@ private struct URLChange {
         target = String(new.output.2)
         path = String(new.output.3)
         if written == "www." {
-            // The group has the host, too.
+            // The capture group includes the host.
             guard target.isEmpty, path.isEmpty, old.output.3 == nil, new.output.4 == nil else { return nil }
         } else {
             guard !target.isEmpty, !written.hasSuffix(".") else { return nil }

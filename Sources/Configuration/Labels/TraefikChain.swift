@@ -1,10 +1,10 @@
-/// What Traefik's middlewares make of the route for one match.
+/// Applies a chain of Traefik middlewares to the route for one match.
 struct TraefikChain {
     typealias Option = TraefikLabels.Option
 
     /// The most middlewares that one router may apply, including chains and their members.
     private static let middlewareLimit = 64
-    /// Middlewares without a counterpart that keep nobody out.
+    /// Unsupported middlewares that do not restrict access.
     private static let harmless: Set<String> = [
         "buffering", "circuitbreaker", "contenttype", "errors", "grpcweb", "passtlsclientcert", "replacepath",
         "replacepathregex", "retry", "stripprefixregex",
@@ -13,22 +13,22 @@ struct TraefikChain {
     private var middlewareCount = 0
     /// A label of the middleware that authenticates clients; nil if there is none.
     private var authenticationLabel: String?
-    /// Those that come before it, such as redirects.
+    /// Routes to try before the main one, such as redirects.
     private var first: [LabelledRoute] = []
     var route: LabelledRoute
     let match: Match
-    /// The label that has the match.
+    /// The name of the rule label.
     private let rule: String
-    /// Prefixes that the backend does not see.
+    /// Path prefixes removed before forwarding.
     private var prefixes: [(path: String, label: String)] = []
-    /// Who gets in, and the label that says so; nil for everybody.
+    /// The allowed networks and the label that lists them; nil allows all clients.
     var clients: (networks: [String], label: String)?
 
     init(route: LabelledRoute, match: Match, rule: String) {
         (self.route, self.match, self.rule) = (route, match, rule)
     }
 
-    /// A name in a list, without the provider that all labels are from.
+    /// Lowercases a name and removes the `@docker` provider suffix.
     static func name(_ text: String) -> String {
         let name = text.lowercased()
         return name.hasSuffix("@docker") ? String(name.dropLast("@docker".count)) : name
@@ -55,7 +55,7 @@ struct TraefikChain {
                 route.isClosed = true
                 site.leaveOut(
                     label,
-                    "no container's labels have the middleware \(Shown.text(name)), so its route answers 503; "
+                    "no container defines the middleware \(Shown.text(name)), so its route responds 503; "
                         + "write it as a label, or remove it here"
                 )
                 continue
@@ -103,9 +103,9 @@ struct TraefikChain {
         default:
             let isHarmless = Self.harmless.contains(kind)
             if !isHarmless { route.isClosed = true }
-            let result = isHarmless ? "" : " and may keep somebody out, so its route answers 503"
+            let result = isHarmless ? "" : " and may restrict access, so its route responds 503"
             for option in options {
-                site.leaveOut(option.label, "has no counterpart here\(result); remove it, or use a label of Apus")
+                site.leaveOut(option.label, "is not supported\(result); remove it, or use an Apus label")
             }
         }
     }
@@ -150,7 +150,7 @@ struct TraefikChain {
             case .any, .expression:
                 site.leaveOut(
                     label,
-                    "cannot be applied to a rule with an expression for the path; use PathPrefix there"
+                    "cannot be applied to a rule with a path regex; use PathPrefix instead"
                 )
                 continue
             }
@@ -164,7 +164,7 @@ struct TraefikChain {
                 stripped.keys.set(["request_headers", "set", "X-Forwarded-Prefix"], prefix, by: label)
             }
             routes.append(stripped)
-            // No other request is left for the route.
+            // The prefix covers the whole match, so no further route is needed.
             if path == self.match.path { return routes }
         }
         var last = route

@@ -1,27 +1,27 @@
-/// Traefik's labels, by the objects that they configure; capitals make no difference to them.
+/// A container's Traefik labels, grouped by router, service and middleware; names are case-insensitive.
 struct TraefikLabels {
-    /// What one label says of an object.
+    /// One label of a router, service or middleware.
     struct Option {
         var label: String
-        /// Without the object's name, in lower case: `loadbalancer.server.port`.
+        /// The lowercase key after the object's name: `loadbalancer.server.port`.
         var key: String
         var value: String
 
-        /// What stands before the first dot of the key.
+        /// The first component of the key.
         var kind: Substring { key.prefix { $0 != "." } }
         var rest: String { String(key.dropFirst(kind.count + 1)) }
         var isTrue: Bool { value.lowercased() == "true" }
-        /// The value as a duration, where a number has seconds.
+        /// The value as a duration; a bare number means seconds.
         var duration: String { Quantity.natural(value) == nil ? value : "\(value)s" }
     }
 
-    /// Objects of one kind by their names, in lower case.
+    /// Options by lowercase object name.
     typealias Objects = [String: [Option]]
 
     private(set) var routers: Objects = [:]
     private(set) var services: Objects = [:]
     private(set) var middlewares: Objects = [:]
-    /// Labels for other protocols.
+    /// TCP and UDP labels.
     private(set) var others: [String] = []
 
     init(_ labels: [String: String]) {
@@ -39,8 +39,9 @@ struct TraefikLabels {
         }
     }
 
-    /// The middlewares of all containers, which any router may name where its own container has none of that name; of two with one
-    /// name the older container's counts.
+    /// The middlewares of all containers, which any router may use unless its own container defines the name.
+    ///
+    /// If names conflict, the older container wins.
     static func middlewares(of containers: [Container]) -> Objects {
         containers.sorted { $0.created < $1.created }.reduce(into: [:]) { all, container in
             all.merge(Self(container.labels).middlewares) { first, _ in first }

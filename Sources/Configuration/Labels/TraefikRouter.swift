@@ -1,4 +1,4 @@
-/// A router of Traefik, which becomes one or more routes.
+/// A Traefik router, which becomes one or more routes.
 struct TraefikRouter {
     typealias Option = TraefikLabels.Option
 
@@ -9,18 +9,18 @@ struct TraefikRouter {
 
     private func option(_ key: String) -> Option? { options.first { $0.key == key } }
 
-    /// Which router decides first where several match: the highest, and by default the one with the longest rule.
+    /// The highest priority wins among matching routers; it defaults to the rule's length.
     var priority: Int {
         let written = option("priority").flatMap { Quantity.integer($0.value) } ?? 0
         return written != 0 ? written : option("rule")?.value.count ?? 0
     }
 
-    /// Whether it is for HTTPS alone.
+    /// Whether the router serves only HTTPS.
     var isSecure: Bool { options.contains { $0.kind == "tls" && $0.value.lowercased() != "false" } }
 
-    /// Whether it is for HTTP without TLS alone.
+    /// Whether the router serves only plaintext HTTP.
     ///
-    /// `others`: All routers of the container: where one of them has TLS, those that say nothing of it have none.
+    /// If any of the container's routers (`others`) sets TLS, those that do not are plaintext.
     func isPlain(among others: [Self]) -> Bool {
         guard !isSecure else { return false }
         guard let entrances = option("entrypoints")?.value.labelElements else {
@@ -29,9 +29,7 @@ struct TraefikRouter {
         return entrances.allSatisfy { ["web", "http"].contains($0.lowercased()) }
     }
 
-    /// The routes in their order.
-    ///
-    /// `site`: Gets the reports.
+    /// Returns the routes in order and reports errors to `site`.
     func routes(
         _ middlewares: TraefikLabels.Objects,
         listeners: [String],
@@ -108,7 +106,7 @@ struct TraefikRouter {
     private static func matches(of expression: Expression) throws(TraefikRule.Problem) -> [Match] {
         guard let matches = Matcher(writesOpposites: true).matches(expression), !matches.isEmpty else {
             throw TraefikRule.Problem(
-                text: "cannot be written as the match of a route; make it simpler, or several routers"
+                text: "cannot be converted to a route match; simplify it, or split it into several routers"
             )
         }
         return matches
@@ -117,21 +115,21 @@ struct TraefikRouter {
     private func check(_ option: Option, _ route: inout LabelledRoute, _ site: inout LabelledSite) {
         switch option.kind {
         case "rule", "entrypoints", "middlewares", "service", "priority", "rulesyntax", "observability": break
-        // Whether a listener speaks TLS, and by which certificates, is in the file.
+        // TLS and certificates are configured on the listener.
         case "tls" where option.rest != "options" || option.value.lowercased() == "default": break
         default:
             route.isClosed = true
             site.leaveOut(
                 option.label,
-                "has no counterpart and may keep somebody out, so its route answers 503; remove it"
+                "is not supported and may restrict access, so its route responds 503; remove it"
             )
         }
     }
 
-    /// Whether it has the service of Traefik's own that serves nothing, so that only its redirects count.
+    /// Whether the service is `noop@internal`, so that only the router's redirects apply.
     private var isIdle: Bool { option("service")?.value.lowercased() == "noop@internal" }
 
-    /// Has the route lead to the router's service; where that is none of the container's, no other route may get its requests.
+    /// Points the route at the router's service, or blocks it if the service is ambiguous or not in this container.
     private func choosePool(for route: inout LabelledRoute, _ rule: Option, _ site: inout LabelledSite) {
         guard !isIdle else { return }
         guard let written = option("service") else {
@@ -139,7 +137,7 @@ struct TraefikRouter {
             route.isClosed = true
             site.leaveOut(
                 rule.label,
-                "could lead to several services, so its route answers 503; say which by traefik.http.routers.\(name).service"
+                "could use several services, so its route responds 503; set traefik.http.routers.\(name).service"
             )
             return
         }
@@ -148,11 +146,11 @@ struct TraefikRouter {
             route.isClosed = true
             site.leaveOut(
                 written.label,
-                "names no service of this container, so its route answers 503; correct the name, or remove this"
+                "names no service of this container, so its route responds 503; correct the name, or remove this"
             )
             return
         }
-        // A single one is the main pool.
+        // A single service becomes the default pool.
         if services.count > 1 { route.keys.set(["pool"], .text(service), by: written.label) }
     }
 }

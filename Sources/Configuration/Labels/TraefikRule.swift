@@ -1,4 +1,4 @@
-/// Reads a rule of Traefik's routers, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
+/// Parses a Traefik router rule, such as ``Host(`shop.example.com`) && PathPrefix(`/api`)``.
 struct TraefikRule {
     struct Problem: Error {
         var text: String
@@ -12,17 +12,17 @@ struct TraefikRule {
 
     static func expression(of text: String) throws(Problem) -> Expression {
         guard text.utf8.count <= lengthMax else { throw Problem(text: "must be at most \(lengthMax) bytes long") }
-        // Files of labels keep the quotes around values, and no rule begins with one.
+        // Label files keep the quotes around values, and no rule begins with a quote.
         let isQuoted = text.count > 1 && text.first == text.last && ["\"", "'"].contains(text.first)
         var rule = Self(rest: isQuoted ? text.dropFirst().dropLast() : text[...])
         let expression = try rule.alternatives()
-        guard rule.next == nil else { throw Problem(text: "cannot be read from \(Shown.text(String(rule.rest))) on") }
+        guard rule.next == nil else { throw Problem(text: "has a syntax error at \(Shown.text(String(rule.rest)))") }
         return expression
     }
 
     private init(rest: Substring) { self.rest = rest }
 
-    // MARK: Words
+    // MARK: Tokens
 
     /// The next character other than white space.
     private var next: Character? {
@@ -44,7 +44,7 @@ struct TraefikRule {
         throw Problem(text: "lacks \(sign) \(place)")
     }
 
-    /// A text in backticks, or in double quotes, where a backslash stands before itself and before a quote.
+    /// Parses a string in backticks, or in double quotes with backslash escapes.
     private mutating func argument() throws(Problem) -> String {
         if let quote = next, quote == "`" || quote == "\"" {
             var text = ""
@@ -93,9 +93,9 @@ struct TraefikRule {
     }
 
     private static func condition(_ name: String, _ values: [String]) throws(Problem) -> Expression {
-        /// A condition on something that has a name, which comes first.
+        /// Builds a condition from a name and a value.
         func named(_ subject: (String) -> Condition.Subject, _ kind: Pattern.Kind) throws(Problem) -> Expression {
-            // Earlier releases write parameters as one text.
+            // Older Traefik versions use a single `name=value` argument.
             let parts = values.count == 1 ? values[0].split(separator: "=", maxSplits: 1).map(String.init) : values
             guard parts.count == 2 else { throw Problem(text: "\(name) needs a name and a value") }
             return .condition(subject(parts[0]), [Pattern(kind: kind, text: parts[1])])
@@ -111,7 +111,7 @@ struct TraefikRule {
                 .host,
                 values.map { value in
                     var pattern = expression(value, placeholder: "[^.]+")
-                    // The field may have a port.
+                    // The Host header may include a port.
                     if pattern.kind == .whole { pattern.text += "(?::[0-9]+)?" }
                     return pattern
                 }
@@ -125,11 +125,11 @@ struct TraefikRule {
         case "headerregexp", "headersregexp": return try named(Condition.Subject.header, .expression)
         case "query": return try named(Condition.Subject.query, .exact)
         case "queryregexp": return try named(Condition.Subject.query, .expression)
-        default: throw Problem(text: "has the condition \(Shown.text(name)), which is not known here")
+        default: throw Problem(text: "has the unknown matcher \(Shown.text(name))")
         }
     }
 
-    /// A path, in which earlier releases have placeholders such as `{id:[0-9]+}`.
+    /// Parses a path, which in older Traefik versions may have placeholders such as `{id:[0-9]+}`.
     private static func placed(_ path: String, or kind: Pattern.Kind) -> Pattern {
         guard path.contains(placeholders) else { return Pattern(kind: kind, text: path) }
         let pattern = expression(path, placeholder: "[^/]+")
@@ -138,7 +138,7 @@ struct TraefikRule {
 
     private static var placeholders: Regex<(Substring, Substring?)> { #/\{[A-Za-z_]\w*(?::([^{}]*))?\}/# }
 
-    /// An expression; one with placeholders is text besides them and stands for the whole value.
+    /// Parses a regex; if it has placeholders, the rest is literal and it must match the whole value.
     private static func expression(_ text: String, placeholder: String) -> Pattern {
         var (whole, end) = ("", text.startIndex)
         for match in text.matches(of: placeholders) {

@@ -1,40 +1,40 @@
-/// Puts the routes that a listener gets from outside of the file among its own.
+/// Merges the routes from dynamic sources with a listener's static routes.
 ///
-/// The file's routes come first, but for a last one that takes every request, which keeps what nobody else wants. In between, the
-/// more exact route comes first: an exact host before a pattern before none, then the longer path.
+/// Static routes come first, except for a final catch-all. Dynamic routes are ordered by specificity: exact host, host
+/// pattern, any host, then longest path.
 ///
-/// On an ``OpenedListener`` the order is that of Gateway API, and objects may share a host and path.
+/// An ``OpenedListener`` uses Gateway API precedence, and objects may share a host and path.
 ///
-/// Routes of different exact hosts never match the same request, so each ``RouteBucket`` is put in order by itself.
+/// Routes for different exact hosts never match the same request, so each ``RouteBucket`` is sorted separately.
 struct AddedRoutes {
-    /// Routes of a listener, the added ones included.
+    /// The maximum number of routes per listener, static and dynamic.
     static let limit = 65_536
 
     private let listener: String
     private let isOpened: Bool
     private let ordersCertificates: Bool
-    /// The file's route for all requests that no other one takes; empty without one.
+    /// The static catch-all route; empty if there is none.
     private var last: [RouteGroup] = []
-    /// What the file's routes take wholly, whatever else a request has.
+    /// The hosts and paths that static routes match unconditionally.
     private var taken: Set<RouteClaim> = []
     private var buckets = [RouteBucket](repeating: RouteBucket(), count: RouteGroup.widerBucket + 1)
     /// Indices of the buckets that have changed.
     private var stale: Set<Int> = []
-    /// By host, how many parts want a certificate for it.
+    /// The number of fragments that request a certificate, by host.
     private var wanted = ShardedTable<Int>()
-    /// The hosts whose entries there were changed since the last update, and whether they were wanted then.
+    /// The hosts whose count changed since the last update, and whether each was requested then.
     private var wantedBefore: [String: Bool] = [:]
     private var addedCount = 0
     /// How many routes may be added.
     private let room: Int
 
-    /// `listener`: As the file has it, or as an ``OpenedListener`` begins.
+    /// `listener` is a static listener or the initial state of an ``OpenedListener``.
     init(to listener: Listener, isOpened: Bool) {
         (self.listener, self.isOpened, room) = (listener.name, isOpened, Self.limit - listener.routes.count)
         ordersCertificates = listener.tls?.followsRoutes == true
         let first = listener.leadingRoutes
         if var route = listener.routes.dropFirst(first.count).first {
-            // The others change its place, and differ from node to node.
+            // Count the route under a fixed name: dynamic routes shift its index, differently on each node.
             route.countedAs = "\(first.count)"
             last = [RouteGroup(bucket: RouteGroup.widerBucket, routes: [route])]
         }
@@ -43,10 +43,10 @@ struct AddedRoutes {
         }
     }
 
-    /// As of the last ``update(poolIndex:)``; see ``Listener/added``.
+    /// The groups as of the last ``update(poolIndex:)``; see ``Listener/dynamicRoutes``.
     var groups: [RouteGroup] { addedCount == 0 ? [] : buckets.flatMap(\.groups) + last }
 
-    // MARK: Parts
+    // MARK: Fragments
 
     func hasRoom(for part: ReadPart) -> Bool { addedCount + count(of: part) <= room }
 
@@ -56,17 +56,16 @@ struct AddedRoutes {
         change(part) { $0.insert($1) }
     }
 
-    /// Removes a part that was added.
     mutating func remove(_ part: ReadPart) {
         addedCount -= count(of: part)
         countWishes(of: part, by: -1)
         change(part) { $0.remove($1) }
     }
 
-    /// A pool of a part that was added has another index.
+    /// Invalidates a fragment's routes after the index of one of its pools changed.
     mutating func renumber(_ part: ReadPart) { change(part) { $0.outdate($1) } }
 
-    /// Calls `body` for each host of each route that a part has for this listener.
+    /// Calls `body` for each host of each of the fragment's routes on this listener.
     private mutating func change(_ read: ReadPart, _ body: (inout RouteBucket, RouteBucket.Entry) -> Void) {
         for (number, (name, route)) in read.content.routes.enumerated() where name == listener {
             for (host, claim) in RouteClaim.all(of: route.match, writtenPaths: read.part.writtenPaths).enumerated() {
@@ -103,9 +102,9 @@ struct AddedRoutes {
 
     // MARK: Groups
 
-    /// Makes the groups again whose parts have changed; returns whether these have other refusals, and other hosts for certificates.
+    /// Rebuilds the groups whose fragments changed, and returns whether their rejections and ACME hosts changed.
     ///
-    /// `poolIndex`: The index in the whole configuration, by a pool's name.
+    /// `poolIndex` maps a pool name to its index in the merged configuration.
     mutating func update(poolIndex: (String) -> Int) -> (refusals: Bool, orderedHosts: Bool) {
         for (host, wasWanted) in wantedBefore where wasWanted != (wanted[host] != nil) {
             let index = RouteGroup.bucket(of: .exact(host))
@@ -125,7 +124,7 @@ struct AddedRoutes {
         return differ
     }
 
-    /// `owners`: See ``RouteBucket/update(_:)``.
+    /// For `owners`, see ``RouteBucket/update(_:)``.
     private func makeGroup(
         of entries: [RouteBucket.Entry],
         in bucket: Int,
@@ -136,7 +135,7 @@ struct AddedRoutes {
         routes.reserveCapacity(entries.count)
         var rest = entries[...]
         while let first = rest.first {
-            // A wide pattern must not come before other objects' narrow ones for the sake of another host of its route.
+            // Rank each host pattern separately, so that a broad one never precedes another object's narrower one.
             let own = bucket == RouteGroup.widerBucket ? rest.prefix(1) : rest.prefix(while: first.hasSameRoute)
             rest = rest.dropFirst(own.count)
             let read = first.part
@@ -165,14 +164,14 @@ struct AddedRoutes {
         return RouteGroup(bucket: bucket, routes: routes, refusals: refusals, orderedHosts: hosts)
     }
 
-    /// Why a part does not get a host and path; nil where it does.
+    /// The reason why a fragment may not claim a host and path; nil if it may.
     private func refusal(of claim: RouteClaim, by part: ReadPart, oldest: ReadPart?) -> String? {
         guard !isOpened else { return nil }
         let owner = isTaken(claim) ? "the node's own configuration" : oldest === part ? nil : oldest?.part.origin
-        return owner.map { "\(claim.text) belongs to \($0), which was there first; change one of them" }
+        return owner.map { "\(claim.text) already belongs to \($0); change one of them" }
     }
 
-    /// Whether the file has a host and path; its route for a whole host has all paths, too.
+    /// Whether a static route claims this host and path; a route for a whole host claims all its paths.
     private func isTaken(_ claim: RouteClaim) -> Bool {
         guard !taken.isEmpty else { return false }
         let whole = RouteClaim(host: claim.host, expression: claim.expression, path: nil)
@@ -181,6 +180,5 @@ struct AddedRoutes {
 }
 
 extension Route.Match {
-    /// Whether it has no condition but on host and path.
     fileprivate var hasOnlyPlace: Bool { self == Self(hosts: hosts, path: path) }
 }

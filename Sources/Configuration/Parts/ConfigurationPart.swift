@@ -1,35 +1,35 @@
-/// What one object outside of the file, such as a container or an Ingress, adds to the configuration.
+/// The configuration contributed by one object of a dynamic source, such as a container or an Ingress.
 package struct ConfigurationPart: Sendable, Equatable {
-    /// Where people look for it, such as `container shop-web-1`; no other object has the same.
+    /// The object's unique, human-readable name, such as `container shop-web-1`.
     package var origin: String
-    /// Seconds since 1970 when the object was made; of two parts that claim the same, the older one has it.
+    /// The object's creation time in Unix seconds; the older fragment wins a conflict.
     package var created: Int
     private var sections: Sections
     package var source = PartSource.docker
-    /// What the names of its pools end with; nil for the last word of its origin.
+    /// The suffix of the pool names; nil uses the last word of the origin.
     package var ownScope: String?
-    /// By the name of a pool that has no `backends`, the list that the source supplies for it.
+    /// The backend list that the source supplies for each pool without `backends`, by pool name.
     package var lists: [String: String] = [:]
     package var certificates: [SuppliedCertificate] = []
-    /// By the name of a pool that has `tls`, what its backends are verified by and are shown.
+    /// The CAs and client certificate for each pool with `tls`, by pool name.
     package var backendTrust: [String: SuppliedTrust] = [:]
-    /// The hosts that certificates are ordered for, by a listener with `tls: auto`; nil for all that its routes name.
+    /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
     package var orderedHosts: [String]?
-    /// By an expression that was made of a path, that path: it says whose the route is, and how early it comes.
+    /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
     package var writtenPaths: [String: String] = [:]
-    /// Whether a client's requests to all its routes count in one limit.
+    /// Whether all routes count a client's requests against one limit.
     package var sharesLimits = false
-    /// Whether the node's operator has written it: then it may name the proxies in front of listeners.
+    /// Whether the node's operator wrote the fragment, which may then set the listeners' trusted proxies.
     package var isOperators = false
 
-    /// The listeners that it opens besides the file's.
+    /// The listeners that the fragment opens.
     package var openedListeners: [OpenedListener] = []
-    /// By the name of an opened listener that gets its routes, that one's ``OpenedListener/model``.
+    /// The ``OpenedListener/template`` of each dynamic listener that gets the routes, by listener name.
     ///
-    /// A part that has any gives no routes to the file's listeners.
+    /// If not empty, static listeners get none of the routes.
     package var listenerModels: [String: String] = [:]
 
-    /// What routes answer, with 503, that must not open since their rules cannot be applied.
+    /// The body of the 503 response from routes whose rules cannot be applied.
     package static let closedText = "The configuration of this site has an error.\n"
 
     /// As in the file: `pools` by name, and `listeners` by name with `routes`.
@@ -39,7 +39,7 @@ package struct ConfigurationPart: Sendable, Equatable {
         case settings(PackedSettings)
     }
 
-    /// A part whose values know where they were written.
+    /// Creates a fragment whose values have source locations.
     package init(origin: String, created: Int, tree: Tree) {
         (self.origin, self.created, self.sections) = (origin, created, .tree(tree))
     }
@@ -57,13 +57,13 @@ package struct ConfigurationPart: Sendable, Equatable {
 
     package var age: PartAge { PartAge(created: created, origin: origin) }
 
-    /// What the names of its pools end with.
+    /// The suffix of the pool names.
     var scope: String {
         ownScope ?? Names.nameLike(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
     }
 }
 
-/// Sorts parts: the oldest first, and those of one second by their origins.
+/// The sort key of fragments: oldest first, then by origin.
 package struct PartAge: Comparable, Sendable {
     var created: Int
     var origin: String
@@ -73,7 +73,7 @@ package struct PartAge: Comparable, Sendable {
     }
 }
 
-/// Parts by their origins.
+/// Fragments by origin.
 package typealias PartTable = ShardedTable<ConfigurationPart>
 
 extension PartTable {
@@ -83,17 +83,17 @@ extension PartTable {
     }
 }
 
-/// A kind of place besides the file that pools and routes come from; its text is the section that names it.
+/// A dynamic source of pools and routes; the raw value is its configuration section.
 package enum PartSource: String, Sendable, CaseIterable {
     case docker, kubernetes
 }
 
-/// All that one source adds now.
+/// The current contribution of one dynamic source.
 package struct SourceState: Sendable, Equatable {
     package var parts: PartTable
-    /// What the source has left out, and what to do about each.
+    /// Errors and warnings about input that the source ignored.
     package var faults: [PartFault]
-    /// Why the source cannot tell of changes; nil while it can.
+    /// Why the source cannot report changes; nil while it can.
     package var trouble: String?
 
     package init(parts: [ConfigurationPart] = [], faults: [PartFault] = [], trouble: String? = nil) {
@@ -101,17 +101,17 @@ package struct SourceState: Sendable, Equatable {
     }
 }
 
-/// A certificate that an object outside of the file brings along.
+/// A certificate supplied by a dynamic source.
 package struct SuppliedCertificate: Sendable, Hashable {
-    /// Where people look for it, such as `secret shop/web-tls`; no other certificate has the same.
+    /// A unique, human-readable name, such as `secret shop/web-tls`.
     package var name: String
-    /// PEM: the certificate, then those that lead to its authority.
+    /// PEM: the leaf certificate, then its intermediates.
     package var chain: [UInt8]
     /// PEM; never logged.
     package var key: [UInt8]
-    /// The names for which it is shown, whatever it says itself: so nobody's certificate gets others' clients.
+    /// The SNI names to serve the certificate for, regardless of its SANs, so that it cannot capture other hosts.
     ///
-    /// Empty for the one that is shown for all other names.
+    /// Empty for the default certificate.
     package var hosts: [String]
 
     package init(name: String, chain: [UInt8], key: [UInt8], hosts: [String]) {
@@ -119,15 +119,15 @@ package struct SuppliedCertificate: Sendable, Hashable {
     }
 }
 
-/// What an object outside of the file brings along for TLS to backends.
+/// Backend TLS material supplied by a dynamic source.
 package struct SuppliedTrust: Sendable, Hashable {
-    /// Where people look for it, such as `secret shop/backends`.
+    /// A human-readable name, such as `secret shop/backends`.
     package var name: String
-    /// PEM: the authorities that sign the backends' certificates; nil where these are not verified.
+    /// PEM: the CAs that verify backend certificates; nil disables verification.
     package var authorities: [UInt8]?
-    /// How many authorities may stand between a certificate and one of those; nil for any number.
+    /// The maximum number of intermediate CAs; nil for no limit.
     package var depth: Int?
-    /// What backends are shown; nil for nothing.
+    /// The client certificate presented to backends, if any.
     package var certificate: SuppliedCertificate?
 
     package init(name: String) { self.name = name }

@@ -1,15 +1,15 @@
 /// The `docker` section: an engine whose containers add pools and routes by their labels.
 package struct DockerSource: Sendable, Equatable {
-    /// Where the engine answers, or a proxy before it: a socket, or an address that speaks HTTP without TLS.
+    /// The engine's API or a proxy for it: a Unix socket or a plaintext HTTP address.
     ///
     /// Default `/run/docker.sock`.
     package var engine = Endpoint.unix("/run/docker.sock")
-    /// Names of the listeners that containers may add routes to; those that name none get the first.
+    /// The listeners that accept container routes; the first is the default.
     package var listeners: [String]
 }
 
 extension DockerSource {
-    /// `listeners`: Those of the file.
+    /// `listeners` are the static listeners.
     static func read(_ field: Field, among listeners: [Listener]) -> Self? {
         guard let section = Section(field, keys: ["socket", "url", "listener"]) else { return nil }
         var docker = Self(listeners: PartSource.docker.readListeners(section, among: listeners))
@@ -29,7 +29,7 @@ extension DockerSource {
         }
         guard !url.isSecure else {
             field.fail(
-                "must begin with http://, since there is no certificate to show to the engine; put a proxy before it"
+                "must begin with http://, since Apus has no client certificate for the engine; use a socket proxy"
             )
             return nil
         }

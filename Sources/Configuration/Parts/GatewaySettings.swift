@@ -1,20 +1,20 @@
 import Base
 
-/// `kubernetes.gateways`: how the objects of Gateway API are served.
+/// `kubernetes.gateways`: Gateway API settings.
 package struct GatewaySettings: Sendable, Equatable {
-    /// `NAMESPACE/NAME` of the Service that leads to the nodes; each Gateway gets one like it, in that namespace.
+    /// `NAMESPACE/NAME` of the Service in front of the nodes; each Gateway gets a similar one in that namespace.
     package var service: String
-    /// Those of the Gateways' Services; default none.
+    /// Annotations for the Gateways' Services; none by default.
     package var annotations: [String: String] = [:]
     /// `spec.controllerName` of the GatewayClasses that are served.
     package var controller = "apus/gateway"
-    /// The node's ports, one of which each port of a Gateway gets.
+    /// The range of local ports that Gateway ports are mapped to.
     package var ports = 20_000..<20_000 + portCount
 
     private static let portCount = 1_000
     private static let annotationLimit = 64
 
-    /// `taken`: Where the node listens already.
+    /// `taken` lists the addresses that the node already listens on.
     static func read(_ field: Field, beside taken: [Endpoint]) -> Self? {
         guard let section = Section(field, keys: ["service", "annotations", "controller", "first_port"]) else {
             return nil

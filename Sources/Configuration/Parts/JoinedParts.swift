@@ -1,27 +1,27 @@
-/// The file's configuration with the pools, routes and certificates of parts.
+/// The static configuration merged with the pools, routes and certificates of fragments.
 ///
-/// Pools keep their indices while parts come and go, but for the last ones, which fill the gaps. So the configurations before and after
-/// a change share all that it does not concern.
+/// Pool indices stay stable, except that the last pools move to fill gaps, so successive configurations share all
+/// unchanged data.
 struct JoinedParts {
-    /// Pools of a node, the added ones included.
+    /// The maximum number of pools per node, static and dynamic.
     private static let poolLimit = 16_384
 
     let file: Configuration
     private(set) var configuration: Configuration
     private(set) var faults: [PartFault] = []
-    /// By the index of their listener.
+    /// Keyed by listener index.
     private var routes: [Int: AddedRoutes] = [:]
-    /// By name.
+    /// Keyed by pool name.
     private var poolIndices = ShardedTable<Int>()
-    /// By origin: the parts that have faults of their own, and those that have certificates.
+    /// The fragments with diagnostics and those with certificates, keyed by origin.
     private var faulty = ShardedTable<ReadPart>()
     private var certifying = ShardedTable<ReadPart>()
-    /// Why parts are left out as a whole.
+    /// The errors of fragments that were rejected entirely.
     private var refusals: [AgedFault] = []
-    /// By the index of a listener: that it orders no certificates for some hosts.
+    /// Warnings about hosts that get no ACME certificate, keyed by listener index.
     private var tlsFaults: [Int: PartFault] = [:]
 
-    /// Joins all parts, by their origins.
+    /// Merges all fragments from scratch.
     init(_ parts: ShardedTable<ReadPart>, to file: Configuration) {
         (self.file, configuration) = (file, file)
         let all = Self.byAge(parts)
@@ -33,7 +33,7 @@ struct JoinedParts {
                 configuration.listeners[index].trustedProxies += fronts.trustedProxies
             }
         }
-        // Their models are complete by now, with the proxies in front of them.
+        // The template listeners are now complete, including their trusted proxies.
         let models = configuration.listeners
         for opened in all.flatMap(\.part.openedListeners).sorted(by: { $0.port < $1.port }) {
             guard let model = models.first(where: { $0.name == opened.model }) else { continue }
@@ -45,10 +45,10 @@ struct JoinedParts {
         replace([], by: all, among: parts)
     }
 
-    /// The same with other parts in place of some; nil where all have to be joined anew.
+    /// Replaces some fragments incrementally, or returns nil if a full merge is needed.
     ///
-    /// That is so where the listeners themselves change, and while a part is left out as a whole: any other one may make room for it.
-    /// `parts`: All that there are afterwards, by their origins.
+    /// That happens if listeners change, or while a fragment is rejected, since any change may make room for it.
+    /// `fragments` is the full table after the change.
     consuming func replacing(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) -> Self? {
         let changesListeners = (gone + come).contains { !$0.part.openedListeners.isEmpty || !$0.content.fronts.isEmpty }
         guard refusals.isEmpty, !changesListeners else { return nil }
@@ -60,7 +60,7 @@ struct JoinedParts {
         parts.sorted { $0.part.age < $1.part.age }
     }
 
-    /// Both lists have the oldest first.
+    /// Both lists are sorted oldest first.
     private mutating func replace(_ gone: [ReadPart], by come: [ReadPart], among parts: ShardedTable<ReadPart>) {
         var freed: [String: Int] = [:]
         for old in gone {
@@ -92,16 +92,16 @@ struct JoinedParts {
         if hasOtherFaults || !refusals.isEmpty || Self.faults(of: gone) != Self.faults(of: come) { listFaults() }
     }
 
-    /// Why a part is left out as a whole; nil where it is not.
+    /// The reason to reject a whole fragment; nil if it is accepted.
     private func refusal(of part: ReadPart, poolCount: Int) -> String? {
         if let pool = part.content.pools.first(where: { poolIndices[$0.name] != nil }) {
-            return "another one has the pool \(pool.name) already; give one of them another name"
+            return "the pool \(pool.name) is already defined elsewhere; rename one of them"
         }
         guard poolCount + part.content.pools.count <= Self.poolLimit else {
-            return "is left out: a node has at most \(Self.poolLimit) pools"
+            return "is ignored: a node has at most \(Self.poolLimit) pools"
         }
         return routes.values.allSatisfy { $0.hasRoom(for: part) }
-            ? nil : "is left out: a listener has at most \(AddedRoutes.limit) routes"
+            ? nil : "is ignored: a listener has at most \(AddedRoutes.limit) routes"
     }
 
     // MARK: Pools
@@ -128,7 +128,7 @@ struct JoinedParts {
 
     // MARK: Listeners
 
-    /// Gives the listeners their routes; returns whether that may have changed the faults.
+    /// Updates the listeners' routes and returns whether the diagnostics may have changed.
     private mutating func updateRoutes() -> Bool {
         var hasOtherFaults = false
         let poolIndices = poolIndices
@@ -150,7 +150,7 @@ struct JoinedParts {
         return hasOtherFaults
     }
 
-    /// Many objects may name one certificate, which is kept once with the hosts of all.
+    /// Passes certificates to the listeners; one that several objects reference is stored once with all their hosts.
     private mutating func supplyCertificates() {
         var (certificates, indices) = ([SuppliedCertificate](), [String: Int]())
         for certificate in Self.byAge(certifying).flatMap(\.content.certificates) {
@@ -167,14 +167,14 @@ struct JoinedParts {
         }
     }
 
-    // MARK: Faults
+    // MARK: Diagnostics
 
     private static func faults(of parts: some Sequence<ReadPart>) -> [AgedFault] {
         parts.flatMap { read in read.content.faults.map { AgedFault($0, of: read.part) } }
     }
 
     private mutating func listFaults() {
-        // Several listeners may refuse a route for the same reason.
+        // Several listeners may reject a route for the same reason.
         var seen: Set<PartFault> = []
         let ofRoutes = configuration.listeners.flatMap { $0.added.flatMap(\.refusals) }.filter {
             seen.insert($0.fault).inserted

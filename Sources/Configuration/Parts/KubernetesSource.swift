@@ -2,7 +2,7 @@ import Base
 
 /// The `kubernetes` section: an API server whose Ingresses add pools, routes and certificates.
 package struct KubernetesSource: Sendable, Equatable {
-    /// Where Kubernetes puts the token, the authority and the namespace of a pod's service account.
+    /// Where Kubernetes mounts the token, CA certificate and namespace of a pod's service account.
     package static let accountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
 
     /// The listeners that get the routes of all Ingresses.
@@ -11,34 +11,34 @@ package struct KubernetesSource: Sendable, Equatable {
     package var server: String?
     /// Read for each request, since tokens are renewed.
     package var tokenFile = accountFolder + "/token"
-    /// PEM file of the authorities that sign the server's certificate.
+    /// The PEM file of CAs that verify the API server's certificate.
     package var authorities = accountFolder + "/ca.crt"
-    /// The class that Ingresses name by the old annotation, or where no IngressClass has that name.
+    /// The class name matched against the legacy annotation, or used if no IngressClass has that name.
     package var className = "nginx"
     /// `spec.controller` of the IngressClasses that are served.
     package var controller = "k8s.io/ingress-nginx"
     /// Whether Ingresses that name no class are served; default false, as in ingress-nginx.
     package var servesClassless = false
-    /// A selector of labels for the namespaces that are served; nil, the default, for all.
+    /// A label selector for the namespaces to serve; nil, the default, for all.
     package var namespaceSelector: String?
     /// Whether a host belongs to the namespace of its oldest Ingress alone; default false, as in ingress-nginx.
     package var hasExclusiveHosts = false
-    /// Hosts outside of their own namespace that Ingresses may have this node connect to; default none.
+    /// Hosts outside their namespace that Ingresses may make this node connect to; none by default.
     package var externalHosts: [Route.Host] = []
     /// `NAMESPACE/NAME` of a ConfigMap with the keys of ingress-nginx.
     package var configMap: String?
-    /// `NAMESPACE/NAME` of the Secret whose certificate is shown for names without one.
+    /// `NAMESPACE/NAME` of the Secret with the default certificate.
     package var defaultCertificate: String?
     /// `NAMESPACE/NAME` of the Service whose addresses are written to the status of Ingresses.
     package var publishedService: String?
-    /// Addresses or host names that are written there in its place.
+    /// Addresses or host names to write to the Ingress status instead.
     package var publishedAddresses: [String] = []
-    /// How Gateways are served; nil, the default, where they are not.
+    /// Nil, the default, disables Gateway API.
     package var gateways: GatewaySettings?
 
     package init(listeners: [String]) { self.listeners = listeners }
 
-    /// Whether ``externalHosts`` has a host.
+    /// Whether a host matches ``externalHosts``.
     package func allows(_ host: String) -> Bool {
         externalHosts.contains { pattern in
             switch pattern {
@@ -52,7 +52,7 @@ package struct KubernetesSource: Sendable, Equatable {
 extension KubernetesSource {
     private static let listLimit = 256
 
-    /// `listeners`, `others`: Those of the file, and where else the node listens.
+    /// `listeners` are the static listeners; `others` are the node's other listening addresses.
     static func read(_ field: Field, among listeners: [Listener], beside others: [Endpoint?]) -> Self? {
         let keys = [
             "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",
@@ -68,7 +68,7 @@ extension KubernetesSource {
         source.controller = section.read("controller", default: source.controller) { $0.text() }
         source.servesClassless = section.read("without_class", default: false) { $0.boolean() }
         source.namespaceSelector = section.readOptional("namespace_selector") {
-            $0.text(expecting: "a selector of labels such as team=shop")
+            $0.text(expecting: "a label selector such as team=shop")
         }
         source.hasExclusiveHosts = section.read("exclusive_hosts", default: false) { $0.boolean() }
         source.externalHosts =
@@ -90,7 +90,7 @@ extension KubernetesSource {
             return nil
         }
         guard url.isSecure, url.target.isEmpty || url.target == "/" else {
-            field.fail("must begin with https:// and have no path, since Secrets come from there")
+            field.fail("must begin with https:// and have no path, since Secrets are fetched from it")
             return nil
         }
         return url.origin

@@ -1,11 +1,11 @@
-/// A listener that an object outside of the file opens, with the settings of one of the file's.
+/// A listener opened by a dynamic source, with the settings of a static listener.
 package struct OpenedListener: Sendable, Equatable {
-    /// It has an `@`, which no name of the file has.
+    /// Contains an `@`, unlike the names of static listeners.
     package var name: String
-    /// The name of the file's listener whose settings it has, but for routes, certificates and HTTP/3.
+    /// The static listener that provides all settings except routes, certificates and HTTP/3.
     package var model: String
     package var port: Int
-    /// All that it shows, where its model has TLS; the object's source has checked them.
+    /// The certificates to serve if the template has TLS; the source has validated them.
     package var certificates: [SuppliedCertificate]
 
     package init(name: String, model: String, port: Int, certificates: [SuppliedCertificate]) {
@@ -18,7 +18,7 @@ package struct OpenedListener: Sendable, Equatable {
         (listener.name, listener.routes, listener.added, listener.socket) = (name, [], [], nil)
         let host = if case .ip(let host, _)? = model.address { host } else { "0.0.0.0" }
         listener.address = .ip(host, port: port)
-        // Answers would offer HTTP/3 on a port that clients do not reach.
+        // Responses would advertise HTTP/3 on a port that clients cannot reach.
         (listener.http3, listener.answersAuthorities) = (false, false)
         guard var tls = model.tls else { return listener }
         (tls.certificates, tls.automatic, tls.supplied) = ([], [], certificates)

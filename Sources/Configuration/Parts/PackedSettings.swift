@@ -1,15 +1,15 @@
-/// Settings in one block of bytes, which takes a fifth of the memory of their many lists, and is quick to compare.
+/// Settings serialized into one buffer, which takes a fifth of the memory and is fast to compare.
 struct PackedSettings: Sendable, Equatable {
     private enum Kind: UInt8 {
         case text, list, mapping
     }
 
-    /// A value is its kind, its length, and its bytes or elements; a mapping has a text before each of them.
+    /// Each value is its kind, its length and its bytes or elements; in a mapping, a key precedes each element.
     private var bytes: [UInt8] = []
 
     init(_ settings: Settings) {
         write(.mapping(settings))
-        // Without the room that it has gained while it grew.
+        // Drop the spare capacity.
         bytes = bytes.withUnsafeBufferPointer { Array($0) }
     }
 
@@ -35,7 +35,7 @@ struct PackedSettings: Sendable, Equatable {
         }
     }
 
-    /// The length has 7 bits in each byte, the lowest first.
+    /// Writes the kind, then the length as a little-endian base-128 varint.
     private mutating func begin(_ kind: Kind, count: Int) {
         bytes.append(kind.rawValue)
         var rest = count
@@ -64,7 +64,7 @@ struct PackedSettings: Sendable, Equatable {
             let entries = (0..<count).map { _ in Settings.Entry(key: read(&rest).text ?? "", value: read(&rest)) }
             return .mapping(Settings(entries: entries))
         case nil:
-            preconditionFailure("packed settings have a value of no kind")
+            preconditionFailure("packed settings have a value of unknown kind")
         }
     }
 }

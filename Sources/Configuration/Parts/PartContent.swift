@@ -1,32 +1,33 @@
-/// The pools and routes of one object outside of the file, read by the rules that hold for the file.
+/// The pools and routes of one fragment, validated by the same rules as the file.
 struct PartContent: Sendable {
-    /// Named `POOL@SCOPE`; none where something is wrong with the part.
+    /// Named `POOL@SCOPE`; empty if the fragment has errors.
     var pools: [Pool] = []
-    /// Each with the name of its listener; indices of the part's own pools begin with ``firstPool``.
+    /// The routes with their listeners' names; the fragment's own pools are numbered from ``firstPoolIndex``.
     var routes: [(listener: String, route: Route)] = []
-    /// Those that can be used.
+    /// The valid certificates.
     var certificates: [SuppliedCertificate] = []
-    /// By listener, the proxies in front of it.
+    /// The proxies in front of each listener, by listener name.
     var fronts: [String: (acceptProxy: [AddressRange], trustedProxies: [AddressRange])] = [:]
     var faults: [PartFault] = []
 
-    /// Above the index of every pool of the file, which the listener's own settings may name.
+    /// Higher than any static pool index, since inherited listener settings may refer to static pools.
     static let firstPool = 1 << 32
-    /// Faults of one part that are told.
+    /// The maximum number of diagnostics reported per fragment.
     private static let faultLimit = 20
 
-    /// What the file says of the routes that are added to listeners, by the listeners' names.
+    /// The access settings that dynamic routes inherit, by listener name.
     typealias OpenListeners = [String: AccessKeys]
 
-    /// Reads a part, which shows all that is wrong with it.
+    /// Parses a fragment and collects its errors.
     ///
-    /// Where anything is, its routes answer 503: one whose access rule cannot be read must not open, nor lead to somebody else's.
+    /// With any error, its routes respond 503: a route with an invalid access rule must neither open up nor fall
+    /// through to another object's route.
     ///
     /// - Parameters:
-    ///   - part: What the object adds.
-    ///   - listeners: Those that it may add routes to.
-    ///   - checkRegex: Gives what is wrong with a PCRE2 expression.
-    ///   - checkFile: Gives what is wrong with the hash of a password.
+    ///   - fragment: The fragment to parse.
+    ///   - listeners: The listeners that it may add routes to.
+    ///   - checkRegex: Returns the error in a PCRE2 regex.
+    ///   - checkFile: Returns the problems with a password hash.
     init(
         _ part: ConfigurationPart,
         for listeners: OpenListeners,
@@ -71,7 +72,7 @@ struct PartContent: Sendable {
         }
         (pools, fronts) = ([], [:])
         for (listener, route, path) in read {
-            // What a route with wrong conditions is for cannot be known, and one without any would close other objects' sites.
+            // Skip a route with an invalid match, and one without a match, which would block other objects' sites.
             guard route.match != Route.Match(), !errors.contains(where: { $0.path.hasPrefix("\(path).match") }) else {
                 continue
             }
@@ -88,7 +89,7 @@ struct PartContent: Sendable {
     ) -> [(listener: String, route: Route, path: String)] {
         guard let access = listeners[entry.name] else {
             let open = listeners.keys.sorted().joined(separator: ", ")
-            entry.failName("this listener takes no routes from here; those that do are \(open)")
+            entry.failName("this listener accepts no routes from this source; use one of: \(open)")
             return []
         }
         if part.isOperators {
@@ -97,7 +98,7 @@ struct PartContent: Sendable {
             fronts[entry.name] = (ranges("accept_proxy"), ranges("trusted_proxies"))
             return []
         }
-        let list = Section(entry.field, keys: ["routes"])?.required("routes", "what the listener leads to the pools")
+        let list = Section(entry.field, keys: ["routes"])?.required("routes", "which requests go to which pools")
         let fields = list?.list(of: "routes", limit: Listener.routeLimit) ?? []
         return fields.enumerated().compactMap { index, field in
             guard var route = Route.read(field, pools: pools, access: access)?.route else { return nil }
@@ -111,7 +112,7 @@ struct PartContent: Sendable {
 }
 
 extension ConfigurationPart {
-    /// What would close its routes, on listeners that ask nothing of clients themselves.
+    /// The errors that would block the fragment's routes, on listeners without access settings.
     package func errors(onListeners names: [String], checkRegex: (String) -> String?) -> [PartFault] {
         let listeners = Dictionary(names.map { ($0, AccessKeys()) }) { first, _ in first }
         return PartContent(self, for: listeners, checkRegex: checkRegex) { _ in [] }.faults.filter { !$0.isWarning }

@@ -1,12 +1,12 @@
-/// What is wrong with what an object outside of the file adds, for whoever made that object.
+/// An error or warning in a fragment, addressed to the owner of its source object.
 package struct PartFault: Sendable, Hashable, CustomStringConvertible {
     /// The object, such as `container shop-web-1`.
     package var origin: String
-    /// The value's place in what it adds, such as `pools.web.timeouts`; empty for the whole.
+    /// The key path within the fragment, such as `pools.web.timeouts`; empty for the whole fragment.
     package var path: String
-    /// What is wrong and how to mend it; one line.
+    /// One line that states the problem and how to fix it.
     package var message: String
-    /// Whether the object's pools and routes are used all the same.
+    /// Whether the object's pools and routes are still used.
     package var isWarning = false
 
     package init(origin: String, path: String, message: String, isWarning: Bool = false) {
@@ -19,7 +19,7 @@ package struct PartFault: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// A fault, with the age of its object, by which faults are listed.
+/// An error with the age of its object, which determines the listing order.
 struct AgedFault: Equatable {
     var age: PartAge
     var fault: PartFault

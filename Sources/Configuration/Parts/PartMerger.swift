@@ -1,32 +1,31 @@
-/// Makes one configuration of the file's and of what objects outside of the file add.
+/// Merges fragments from dynamic sources into the static configuration.
 ///
-/// It remembers what it has read and joined, so that a change of parts costs as much as has changed. A copy costs little.
+/// It caches earlier results, so the cost of an update is proportional to the change. Copies are cheap.
 package struct PartMerger {
     private var sources: [PartTable] = []
-    /// By origin.
+    /// Keyed by origin.
     private var known = ShardedTable<ReadPart>()
-    /// What the parts were read for.
+    /// The listener settings that the cached fragments were parsed with.
     private var listeners: [PartSource: PartContent.OpenListeners] = [:]
     private var joined: JoinedParts?
     private var recentRoutes = RecentValues<Route.Options>()
     private var recentPools = RecentValues<Pool.Options>()
     private let host: String?
 
-    /// Nothing has been read yet.
-    ///
-    /// `host`: What the names of containers begin with, which members know them by: other hosts' engines give out the same addresses.
+    /// `host` prefixes containers' backend names across the cluster, since other hosts' engines assign the same
+    /// addresses.
     package init(host: String? = nil) { self.host = host }
 
-    /// Joins all parts with the file's configuration.
+    /// Merges all fragments into the static configuration.
     ///
-    /// What is wrong with one of them concerns no other one, and nothing of the file.
+    /// An error in one fragment affects nothing else.
     ///
     /// - Parameters:
-    ///   - sources: All parts that each source has; those that are missing are forgotten.
-    ///   - file: The configuration as the file has it.
-    ///   - checkRegex: Gives what is wrong with a PCRE2 expression, nil when it is valid.
-    ///   - checkFile: Gives what is wrong with the hash of a password, or with a certificate.
-    /// - Returns: The whole, and what is wrong with the parts.
+    ///   - sources: All current fragments of each source; any others are removed.
+    ///   - file: The static configuration.
+    ///   - checkRegex: Returns the error in a PCRE2 regex, or nil if it is valid.
+    ///   - checkFile: Returns the problems with a password hash or certificate.
+    /// - Returns: The merged configuration and the fragments' errors and warnings.
     package mutating func join(
         _ sources: PartTable...,
         to file: Configuration,
@@ -60,7 +59,7 @@ package struct PartMerger {
         return (whole.configuration, whole.faults)
     }
 
-    /// Lets routes and pools share their options with those of other parts, and names where the pools come from.
+    /// Interns the options of routes and pools, and records each pool's origin.
     private mutating func read(_ part: ConfigurationPart, as content: PartContent) -> ReadPart {
         var content = content
         for index in content.routes.indices { recentRoutes.share(&content.routes[index].route.options) }
@@ -76,7 +75,7 @@ package struct PartMerger {
     }
 }
 
-/// A part, and what it has been read as; an object, so that the tables before and after a change have it in common.
+/// A fragment with its parsed content; a class, so that successive tables share it.
 final class ReadPart: Equatable, Sendable {
     let part: ConfigurationPart
     let content: PartContent
@@ -85,7 +84,7 @@ final class ReadPart: Equatable, Sendable {
 
     static func == (one: ReadPart, other: ReadPart) -> Bool { one === other }
 
-    /// One of its routes with the indices that its pools have in the whole configuration; `poolIndex`: Gives these by name.
+    /// Returns a route with the pool indices of the merged configuration, which `poolIndex` looks up by name.
     func renumbered(_ route: Route, by poolIndex: (String) -> Int) -> Route {
         func index(_ own: Int) -> Int {
             own < PartContent.firstPool ? own : poolIndex(content.pools[own - PartContent.firstPool].name)
@@ -96,7 +95,7 @@ final class ReadPart: Equatable, Sendable {
         case .split(let shares, let key):
             let renumbered = shares.map { Route.Share(pool: $0.pool.map(index), status: $0.status, weight: $0.weight) }
             changed.target = .split(renumbered, key: key)
-        // Its names are those of the file's pools.
+        // A map target refers only to static pools.
         case .named, .redirect, .respond: break
         }
         if let mirror = route.mirror { changed.mirror?.pool = index(mirror.pool) }

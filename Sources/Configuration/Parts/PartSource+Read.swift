@@ -1,5 +1,5 @@
 extension PartSource {
-    /// What its objects are called.
+    /// The plural noun for the source's objects, for messages.
     package var objects: String {
         switch self {
         case .docker: "containers"
@@ -7,33 +7,33 @@ extension PartSource {
         }
     }
 
-    /// By listener, the sources whose sections name it; known before any listener is read.
+    /// The sources that add routes to each listener; determined before the listeners are parsed.
     static func openListeners(in file: Section) -> [String: Set<PartSource>] {
         let all = file.field("listeners")?.names ?? []
         var open: [String: Set<PartSource>] = [:]
         for source in allCases {
             guard let list = file.field(source.rawValue)?.entry("listener")?.value else { continue }
             let names = if case .list(let elements) = list { elements.map(\.value.scalar) } else { [list.scalar] }
-            // Any of them may be meant by a name that none has, which is reported later.
+            // An unknown name, which is reported later, could mean any listener.
             let meant = names.contains { $0.map(all.contains) != true } ? all : names.compactMap(\.self)
             for name in meant { open[name, default: []].insert(source) }
         }
         return open
     }
 
-    /// Reads `listener` of its section; `listeners`: Those of the file.
+    /// Parses the `listener` key of the source's section, checking it against the static `listeners`.
     func readListeners(_ section: Section, among listeners: [Listener]) -> [String] {
         let list = section.required("listener", "which of the listeners gets the \(objects)' routes")
         return (list?.list(of: "listeners", limit: listeners.count + 1) ?? []).compactMap { field in
             guard let name = field.text(expecting: "the name of a listener") else { return nil }
             guard let listener = listeners.first(where: { $0.name == name }) else {
                 let names = listeners.map(\.name)
-                let hint = field.report.hint(for: name, among: names, otherwise: "name one of those in listeners")
+                let hint = field.report.hint(for: name, among: names, otherwise: "use a name defined in listeners")
                 field.fail("no listener is named \(Shown.text(name))\(hint)")
                 return nil
             }
             guard listener.streams == nil, listener.sessions == nil else {
-                field.fail("\(objects) have routes for HTTP alone; name a listener without protocol: tcp and udp")
+                field.fail("\(objects) support only HTTP routes; name a listener without protocol: tcp or udp")
                 return nil
             }
             return name

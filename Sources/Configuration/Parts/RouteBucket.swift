@@ -1,20 +1,20 @@
 import Base
 
-/// The added routes of a listener whose hosts have one hash, in their order; see ``RouteGroup``.
+/// A listener's sorted dynamic routes whose hosts have the same hash; see ``RouteGroup``.
 ///
-/// They are kept in lists of limited length, and each list becomes one group. A change makes only the groups of its lists again.
+/// They are stored in lists of bounded length, one per group, so a change rebuilds only the affected groups.
 struct RouteBucket {
-    /// One host of a part's route.
+    /// One host of a fragment's route.
     struct Entry: Comparable {
         let part: ReadPart
         /// The hash of its ``RouteClaim``.
         let claim: Int
         let rank: RouteRank
-        /// Its index among the part's routes, and that of the host among the route's.
+        /// The route's index in the fragment; `host` is the host's index in the route.
         let route: Int32
         let host: Int32
 
-        /// Of one rank the routes of older objects come first, each object's in their own order.
+        /// Orders by rank, then by the object's age, then by position within the object.
         static func < (one: Self, other: Self) -> Bool {
             guard one.rank == other.rank else { return one.rank < other.rank }
             guard one.part === other.part else { return one.part.part.age < other.part.part.age }
@@ -27,13 +27,13 @@ struct RouteBucket {
     private struct List {
         /// Never empty.
         var entries: [Entry]
-        /// Nil while it has to be made again.
+        /// Nil if the group must be rebuilt.
         var group: RouteGroup?
     }
 
-    /// The entries of a list, beyond which it is split.
+    /// The length above which a list is split.
     ///
-    /// A change costs as much as one list has, and a request looks into the lists of its host one after the other.
+    /// A change rebuilds one list, and a request searches its host's lists in turn.
     static let listMax = 256
 
     private var lists: [List] = []
@@ -56,7 +56,7 @@ struct RouteBucket {
         lists.replaceSubrange(index...index, with: [entries[..<cut], entries[cut...]].map { List(entries: Array($0)) })
     }
 
-    /// Removes an entry that is there.
+    /// Removes an entry, which must be present.
     mutating func remove(_ entry: Entry) {
         outdateRivals(of: entry)
         let index = list(of: entry)
@@ -64,16 +64,16 @@ struct RouteBucket {
         if lists[index].entries.isEmpty { lists.remove(at: index) } else { lists[index].group = nil }
     }
 
-    /// Has the group of an entry made again.
+    /// Marks the entry's group for rebuilding.
     mutating func outdate(_ entry: Entry) { lists[list(of: entry)].group = nil }
 
     mutating func outdateAll() {
         for index in lists.indices { lists[index].group = nil }
     }
 
-    /// Makes the groups that are outdated.
+    /// Rebuilds the invalidated groups.
     ///
-    /// `make`: Gets their entries, and by the hash of each of their claims the oldest part that has it.
+    /// `make` receives a group's entries and the oldest fragment for each claim hash.
     mutating func update(_ make: (_ entries: [Entry], _ owners: [Int: ReadPart]) -> RouteGroup) {
         mergeShortLists()
         let outdated = lists.indices.filter { lists[$0].group == nil }
@@ -87,10 +87,10 @@ struct RouteBucket {
         groups = lists.compactMap(\.group)
     }
 
-    /// The index of the list that has an entry, or is to get it.
+    /// The index of the list that an entry belongs in.
     private func list(of entry: Entry) -> Int { max(0, lists.partitionPoint { entry < $0.entries[0] } - 1) }
 
-    /// Others with the same claim may gain or lose it.
+    /// Invalidates groups with the same claim, whose owner may change.
     private mutating func outdateRivals(of entry: Entry) {
         for index in lists.indices
         where lists[index].group != nil && lists[index].entries.contains(where: { $0.claim == entry.claim }) {

@@ -1,13 +1,13 @@
-/// A host and a path of a route, which one object has alone.
+/// A host and path that one object owns exclusively.
 struct RouteClaim: Hashable {
     /// nil for every host.
     var host: Route.Host?
-    /// An expression for hosts, which stands among the conditions on header fields; nil without one.
+    /// The regex that the Host header must match, if any.
     var expression: String?
     /// nil for all paths.
     var path: Route.Path?
 
-    /// One for each host of a route; `writtenPaths`: See ``ConfigurationPart/writtenPaths``.
+    /// Returns one claim per host of a route; see ``ConfigurationPart/originalPaths``.
     static func all(of match: Route.Match, writtenPaths: [String: String] = [:]) -> [Self] {
         var path = match.path
         if case .regex(let expression) = path, let written = writtenPaths[expression] { path = .prefix(written) }
@@ -16,7 +16,7 @@ struct RouteClaim: Hashable {
         }
     }
 
-    /// How people write it.
+    /// A description for messages.
     var text: String {
         let host =
             switch self.host {
@@ -31,16 +31,16 @@ struct RouteClaim: Hashable {
     }
 }
 
-/// How exactly a route says which requests it is for; the lowest comes first.
+/// The specificity of a route; lower ranks are tried first.
 struct RouteRank: Comparable {
-    /// 0 for an exact host, then patterns by their length, then expressions, then none.
+    /// 0 for an exact host, then wildcards by length, then regexes, then no host.
     private var host: Int32
-    /// The longer, the lower.
+    /// Lower for longer paths.
     private var path: Int32
-    /// The more there are on method, header fields and parameters, the lower; 0 on the file's listeners.
+    /// Lower for more method, header and query conditions; 0 on static listeners.
     private var conditions: Int32 = 0
 
-    /// On a listener of the file.
+    /// The rank on a static listener.
     init(_ claim: RouteClaim) {
         host =
             switch claim.host {
@@ -51,15 +51,14 @@ struct RouteRank: Comparable {
             }
         path =
             switch claim.path {
-            // Of one length the exact one comes first.
+            // An exact path precedes a prefix of the same length.
             case .exact(let text): Int32(clamping: -2 * text.utf8.count - 1)
             case nil: 0
             case .prefix(let text), .regex(let text): Int32(clamping: -2 * text.utf8.count)
             }
     }
 
-    /// On an ``OpenedListener``: whole paths come before expressions before prefixes; then a method counts, then header fields, then
-    /// parameters.
+    /// The rank on an ``OpenedListener``: exact paths, regexes, then prefixes; ties go by method, headers, then query.
     ///
     /// The routes of the object that opens the listener come last for their hosts.
     init(_ claim: RouteClaim, opened match: Route.Match, of part: ConfigurationPart) {
@@ -80,7 +79,7 @@ struct RouteRank: Comparable {
 }
 
 extension Route.Match {
-    /// The expression that the host has to match; nil without one.
+    /// The regex that the Host header must match, if any.
     fileprivate var hostExpression: String? {
         for field in headers where field.name == "host" {
             if case .regex(let expression) = field.value { return expression }

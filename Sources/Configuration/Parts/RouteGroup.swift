@@ -1,10 +1,10 @@
-/// Some of the routes that a listener gets from outside of the file, in their order.
+/// A sorted subset of a listener's dynamic routes.
 ///
-/// Routes for one exact host are in one bucket, by a hash of that host, and a last bucket has those for wildcards and for every host. A
-/// request is compared with the groups of two buckets. A bucket is one group unless it has hundreds of routes, and a change makes only
-/// the groups of its routes again.
+/// Routes for exact hosts are bucketed by host hash, and a final bucket holds wildcard and any-host routes, so a
+/// request searches two buckets. A bucket is one group unless it has hundreds of routes, and a change rebuilds only the
+/// affected groups.
 package final class RouteGroup: Equatable, Sendable {
-    /// A host that a certificate is to be ordered for, and the age of the oldest object that names it.
+    /// A host that needs an ACME certificate, with the age of the oldest object that uses it.
     struct OrderedHost: Comparable {
         var age: PartAge
         var host: String
@@ -12,12 +12,12 @@ package final class RouteGroup: Equatable, Sendable {
         static func < (one: Self, other: Self) -> Bool { (one.age, one.host) < (other.age, other.host) }
     }
 
-    /// The index of the last bucket; also how many there are for exact hosts.
+    /// The index of the last bucket, which equals the number of exact-host buckets.
     package static let widerBucket = 256
 
     package let bucket: Int
     package let routes: [Route]
-    /// Why routes of objects, or hosts of these, are left out.
+    /// The errors of rejected routes and hosts.
     let refusals: [AgedFault]
     /// Empty unless the listener orders certificates for the hosts of its routes.
     let orderedHosts: [OrderedHost]
@@ -28,7 +28,7 @@ package final class RouteGroup: Equatable, Sendable {
 
     package static func == (one: RouteGroup, other: RouteGroup) -> Bool { one === other || one.routes == other.routes }
 
-    /// The index of the bucket for a host, however it is written; the same on all nodes, whose reports number routes alike.
+    /// The bucket index for a host, ignoring case; deterministic, so that all nodes number routes alike.
     package static func bucket(ofHost name: UnsafeRawBufferPointer) -> Int {
         var hash: UInt32 = 0
         // The bit 0x20 makes letters lower case; a name may end with a dot.
@@ -36,7 +36,7 @@ package final class RouteGroup: Equatable, Sendable {
         return Int(hash >> 16) % widerBucket
     }
 
-    /// `host`: Nil for every host.
+    /// A nil `host` means any host.
     static func bucket(of host: Route.Host?) -> Int {
         guard case .exact(var name)? = host else { return widerBucket }
         return name.withUTF8 { bucket(ofHost: UnsafeRawBufferPointer($0)) }
@@ -44,13 +44,13 @@ package final class RouteGroup: Equatable, Sendable {
 }
 
 extension Listener {
-    /// All its routes, in their order.
+    /// All routes, in matching order.
     package var routeGroups: [[Route]] { [leadingGroup] + added.map(\.routes) }
 
-    /// The file's routes that come before the ``added`` ones; all of them without these.
+    /// The static routes that precede the ``dynamicRoutes``; all static routes if there are no dynamic ones.
     package var leadingGroup: [Route] { added.isEmpty ? routes : leadingRoutes }
 
-    /// The file's routes but for a last one that takes every request, which keeps what no added route wants.
+    /// The static routes except for a final catch-all, which goes after the dynamic routes.
     var leadingRoutes: [Route] { routes.last?.takesTheRest == true ? routes.dropLast() : routes }
 }
 
@@ -58,6 +58,6 @@ extension Route {
     /// Whether its target is looked up in a map, so that it may match nothing.
     var isNamedByMap: Bool { if case .named = target { true } else { false } }
 
-    /// Whether it takes every request that comes so far.
+    /// Whether the route matches every request that reaches it.
     fileprivate var takesTheRest: Bool { match == Match() && schemeItLeadsTo == nil && !isNamedByMap }
 }

@@ -1,16 +1,16 @@
 extension Configuration {
-    /// The `rollout` section: the host takes a part of its configuration from the cluster.
+    /// The `rollout` section: the host receives part of its configuration from the cluster.
     package struct Rollouts: Sendable, Equatable {
-        /// The only folder of this host whose files that part may name.
+        /// The only local directory whose files the shared configuration may reference.
         package var folder = "/etc/apus/shared"
-        /// A file with the tokens by which rollouts are taken on TCP; nil, the default, for Unix sockets alone.
+        /// The file of tokens that authorize rollouts over TCP; nil, the default, allows only Unix sockets.
         package var tokenFile: String?
 
         static func read(_ field: Field) -> Self? {
             guard case .mapping = field.value else { return field.boolean() == true ? Self() : nil }
             guard let section = Section(field, keys: ["folder", "token_file"]) else { return nil }
             var rollouts = Self()
-            rollouts.folder = section.read("folder", default: rollouts.folder) { $0.absolutePath(of: "a folder") }
+            rollouts.folder = section.read("folder", default: rollouts.folder) { $0.absolutePath(of: "a directory") }
             rollouts.tokenFile = section.readOptional("token_file") { field in
                 let path = field.absolutePath(of: "a file")
                 if let path { field.report.expect(file: .adminTokens(path), at: field) }
@@ -21,53 +21,53 @@ extension Configuration {
     }
 }
 
-/// The part of a configuration that all hosts of a cluster have in common, as one of them reads it.
+/// The configuration shared by all hosts of a cluster, as seen by one host.
 ///
-/// Whoever rolls it out has no say over the host: it names no programs, and files and sockets below one folder alone.
+/// A rollout must not control the host: it cannot name programs, or files and sockets outside one directory.
 package struct SharedPart: Sendable {
-    /// What the names of the variables begin with that it may read.
+    /// The prefix of the environment variables that a rollout may read.
     static let variablePrefix = "APUS_SHARED_"
 
-    /// The name of its first file.
+    /// The name of the main file.
     package var name: String
-    /// Where this host has each file that came with it, by its path relative to the first.
+    /// The local path of each bundled file, keyed by its path relative to the main file.
     package var places: [String: String]
-    /// The files that each pattern of `include` stood for.
+    /// The files that each `include` pattern matched.
     package var matches: [String: [String]]
-    /// See ``Configuration/Rollouts/folder``.
+    /// See ``Configuration/Rollouts/directory``.
     package var folder: String
 
     package init(name: String, places: [String: String], matches: [String: [String]], folder: String) {
         (self.name, self.places, self.matches, self.folder) = (name, places, matches, folder)
     }
 
-    /// A relative path without `.` and needless slashes; nil for one that leads upwards.
+    /// Returns a relative path without `.` and redundant slashes; nil if it contains `..`.
     package static func plain(_ path: String) -> String? {
         let names = path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
         return names.contains("..") ? nil : names.filter { $0 != "." }.joined(separator: "/")
     }
 
-    /// The absolute path of a file of the host; nil for one outside of the folder.
+    /// The absolute path of a local file; nil if it is outside the directory.
     func onHost(_ path: String) -> String? {
         guard let plain = Self.plain(path) else { return nil }
         let whole = path.hasPrefix("/") ? "/" + plain : "\(folder)/\(plain)"
         return whole.utf8.starts(with: (folder + "/").utf8) ? whole : nil
     }
 
-    /// The same for a file that may have come along.
+    /// The local path of a bundled file, or else of a file in the directory.
     func place(of path: String) -> String? {
         (path.hasPrefix("/") ? nil : Self.plain(path).flatMap { places[$0] }) ?? onHost(path)
     }
 }
 
-/// What a shared part may take from the host.
+/// Restricts the files and environment variables that a shared configuration can read.
 struct SharedSurroundings: Surroundings {
     let part: SharedPart
     let host: any Surroundings
 
     func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
         guard let place = part.place(of: path) else {
-            throw .failure("a shared configuration names files below \(part.folder) alone")
+            throw .failure("a shared configuration may only name files below \(part.folder)")
         }
         return try host.bytes(of: place)
     }
@@ -83,14 +83,15 @@ struct SharedSurroundings: Surroundings {
 }
 
 extension Field {
-    /// The shared part that this value stands in; nil for one of the host's own files.
+    /// The shared fragment that contains this value; nil for the host's own files.
     var sharedPart: SharedPart? { report.shared.flatMap { location.source >= $0.firstSource ? $0.part : nil } }
 
-    /// Where this host has a file that a shared part names; nil, after a report, for one that it may not name.
+    /// Resolves a path in a shared fragment; reports an error and returns nil if it is not allowed.
     func hostPath(_ text: String, in part: SharedPart, mayBeBundled: Bool = false) -> String? {
         guard let place = mayBeBundled ? part.place(of: text) : part.onHost(text) else {
             fail(
-                "a shared configuration names files and sockets below \(part.folder) alone; put it there, or into the host's own file"
+                "a shared configuration may only name files and sockets below \(part.folder); "
+                    + "move it there, or configure it in the host's own file"
             )
             return nil
         }

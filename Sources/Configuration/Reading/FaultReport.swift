@@ -1,6 +1,6 @@
-/// Collects everything that is wrong with a configuration, and the regular expressions that remain to be checked.
+/// Collects a configuration's errors and warnings, and the regexes and files that remain to be validated.
 final class FaultReport {
-    /// How many errors suggest the name that may have been meant: each suggestion compares all names.
+    /// The maximum number of "did you mean" hints, since each one compares all names.
     static let hintLimit = 20
 
     /// A file that was read.
@@ -9,60 +9,57 @@ final class FaultReport {
         var text: String
     }
 
-    /// The instances among which the configuration is to work.
+    /// The instances that share this host.
     let host: SharedHost
-    /// Whether it is about what an object outside of the file adds: that may name nothing of the host.
+    /// Whether the input is a fragment, which may not reference the host's resources.
     var isOfPart: Bool { allowedKeys != nil }
     /// The keys that the container or Kubernetes object may set; nil when a file is read.
     let allowedKeys: Set<String>?
-    /// The files that were read, by ``SourceLocation/source``.
+    /// The files that were read, indexed by ``SourceLocation/fileIndex``.
     private var sources: [Source]
-    /// What was found so far, in the order it was found.
+    /// In order of discovery.
     private(set) var errors: [ConfigurationError] = []
-    /// What should be mended, though the file can be used.
     private(set) var warnings: [ConfigurationError] = []
-    /// Warnings that are given only if there are no errors, which say more.
+    /// Warnings that are reported only if there are no errors.
     private var remarks: [ConfigurationError] = []
-    /// Regular expressions, to be compiled by the caller's library.
+    /// Regexes for the caller to compile.
     ///
-    /// Path and location are stored instead of the field, which refers to this report itself.
+    /// Storing the `Field` itself would create a reference cycle.
     private var expressions: [(text: String, path: String, location: SourceLocation)] = []
-    /// Files of TLS, to be read by the caller.
+    /// Referenced files for the caller to validate.
     private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
-    /// Names of the configuration's maps, which texts may name.
+    /// The map names that templates may use.
     var maps: [String] = []
-    /// By the name of a listener, who adds routes to it besides the file.
+    /// The dynamic sources that add routes to each listener, by listener name.
     var openListeners: [String: Set<PartSource>] = [:]
-    /// The part that all hosts have in common, whose files are this source and all later ones.
+    /// The shared fragment, which owns all files from index `firstSource` on.
     private(set) var shared: (part: SharedPart, firstSource: Int)?
     private var hints = 0
 
-    /// A report without errors.
-    ///
-    /// `file`: Name of the first file. `host`: The instances among which the configuration is to work.
+    /// Creates an empty report for the main file named `file`.
     init(file: String, host: SharedHost = SharedHost()) {
         self.host = host
         allowedKeys = nil
         sources = [Source(name: file, text: "")]
     }
 
-    /// A report without errors, for what an object outside of the file adds.
+    /// Creates an empty report for a fragment.
     init(ofPart origin: String, allowedKeys: Set<String> = AllowedKeys.tenant) {
         host = SharedHost()
         self.allowedKeys = allowedKeys
         sources = [Source(name: origin, text: "")]
     }
 
-    /// Adds a file, and returns its number.
+    /// Registers a file and returns its index.
     func addSource(named name: String) -> Int {
         sources.append(Source(name: name, text: ""))
         return sources.count - 1
     }
 
-    /// All files that are added from now on belong to a shared part.
+    /// Attributes all files added from now on to a shared fragment.
     func begin(_ part: SharedPart) { shared = (part, sources.count) }
 
-    /// Stores the text of a file, which may explain its errors.
+    /// Stores a file's text, so that lines with errors can be searched for invisible characters.
     func setText(_ text: String, of source: Int) {
         sources[source].text = text
     }
@@ -70,7 +67,7 @@ final class FaultReport {
     /// `FILE:LINE`.
     func text(of place: SourceLocation) -> String { "\(sources[place.source].name):\(place.line)" }
 
-    /// Adds an error; without a path and a location it is one of the whole file.
+    /// Adds an error, by default for the file as a whole.
     func add(_ message: String, path: String = "", at location: SourceLocation = SourceLocation(line: 1, column: 1)) {
         let file = sources[location.source].name
         errors.append(ConfigurationError(file: file, location: location, path: path, message: message))
@@ -90,31 +87,31 @@ final class FaultReport {
         return ConfigurationError(file: file, location: location, path: path, message: message, isWarning: true)
     }
 
-    /// `; did you mean "x"?` with the nearest name, or else `; ` and `otherwise`; nothing after the first errors.
+    /// Returns `; did you mean "x"?`, or `; ` and `otherwise` if no name is close; empty after ``hintLimit`` hints.
     func hint(for written: String, among names: [String], otherwise: @autoclosure () -> String) -> String {
         guard hints < Self.hintLimit else { return "" }
         let near = nearest(to: written, among: names)
         return near.map { "; did you mean \(Shown.text($0))?" } ?? "; " + otherwise()
     }
 
-    /// The name that was meant; nil when none is near, and after the first errors.
+    /// The closest name; nil if none is close, or after ``hintLimit`` hints.
     func nearest(to written: String, among names: [String]) -> String? {
         hints += 1
         return hints <= Self.hintLimit ? NearestName.of(written, among: names) : nil
     }
 
-    /// Notes a regular expression.
+    /// Queues a regex for validation.
     func expect(expression text: String, at field: Field) {
         expressions.append((text, field.path, field.location))
     }
 
-    /// Notes a file that is to be checked.
+    /// Queues a file for validation.
     func expect(file: ConfiguredFile, at field: Field) {
         if isOfPart, file.path != nil {
             field.refuseInPart()
             return
         }
-        // Not every key reads its path by `absolutePath`.
+        // Not every key parses its path with `absolutePath`.
         if let part = field.sharedPart, let path = file.path, !part.places.values.contains(path),
             field.hostPath(path, in: part) == nil
         {
@@ -123,9 +120,7 @@ final class FaultReport {
         files.append((file, field.path, field.location))
     }
 
-    /// Adds what is wrong with the regular expressions and files that were noted.
-    ///
-    /// `checkRegex`, `checkFile`: As for ``Configuration/load(yaml:file:surroundings:host:checkRegex:checkFile:warn:)``.
+    /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
     func check(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
         for expression in expressions {
             if let problem = checkRegex(expression.text) {
@@ -139,7 +134,7 @@ final class FaultReport {
         for (file, path, location) in files {
             if let name = file.path, let folder = host.hiddenFolders.first(where: { name.hasPrefix($0 + "/") }) {
                 add(
-                    "\(name): the service does not see \(folder); move the file, such as to /etc/apus",
+                    "\(name): the service cannot access \(folder); move the file, for example to /etc/apus",
                     path: path,
                     at: location
                 )
@@ -154,9 +149,9 @@ final class FaultReport {
         }
     }
 
-    /// All errors in the files' order, with the characters that explain them; nil without one.
+    /// Returns all errors in file order, with notes on invisible characters in their lines.
     ///
-    /// If there are none, remarks become warnings.
+    /// Without errors, adds the deferred warnings and returns nil.
     func finish() -> ConfigurationErrors? {
         guard !errors.isEmpty else {
             warnings += remarks

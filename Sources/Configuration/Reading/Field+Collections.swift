@@ -4,14 +4,14 @@ struct NamedField {
     var keyLocation: SourceLocation
     var field: Field
 
-    /// Reports an error of the name.
+    /// Reports an error at the key.
     func failName(_ message: String) {
         field.report.add(message, path: field.path, at: keyLocation)
     }
 }
 
 extension Field {
-    /// The value of a key; nil for a value that is no mapping, or has no such key.
+    /// The value for a key; nil if this is not a mapping or lacks the key.
     func entry(_ key: String) -> Field? {
         guard case .mapping(let entries) = value, let entry = entries.first(where: { $0.key == key }) else {
             return nil
@@ -25,7 +25,7 @@ extension Field {
         )
     }
 
-    /// The elements of a list with 1 to `limit` elements, or the value itself as the only one; an empty list is reported.
+    /// The 1 to `limit` elements of a list; a single value counts as one element, and an empty list is an error.
     func list(of what: String, limit: Int) -> [Field] {
         switch value {
         case .list(let trees) where !trees.isEmpty:
@@ -39,7 +39,7 @@ extension Field {
         }
     }
 
-    /// The entries of a mapping with 1 to `limit` entries; empty, after a report, when the value is no such mapping.
+    /// The 1 to `limit` entries of a mapping; reports an error and returns none for any other value.
     func named(_ what: String, limit: Int) -> [NamedField] {
         guard case .mapping(let entries) = value, !entries.isEmpty else {
             let remedy = value.isEmpty ? "name at least one, indented below the key" : nil

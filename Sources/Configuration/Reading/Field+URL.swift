@@ -1,11 +1,11 @@
-/// A URL of http or https, in its parts.
+/// A parsed http or https URL.
 struct WebURL {
-    /// The whole, as it is written.
+    /// The URL as written.
     var text: String
     var isSecure: Bool
     /// Scheme, host and, where one is written, port.
     var origin: String
-    /// The port that is meant.
+    /// The explicit port, or the scheme's default.
     var port: Int
     var address: Endpoint
     /// Path and query.
@@ -13,9 +13,9 @@ struct WebURL {
 }
 
 extension Field {
-    /// A URL of http or https without a fragment, a user and a password.
+    /// Parses an http or https URL without a fragment or credentials.
     ///
-    /// Errors show nothing that may be secret: neither a user nor what a query says.
+    /// Errors omit the credentials and query, which may be secret.
     func webURL(expecting expected: String) -> WebURL? {
         guard let text = text(expecting: expected) else { return nil }
         var shown = self
@@ -28,13 +28,13 @@ extension Field {
         let rest = text.dropFirst(scheme?.count ?? 0)
         let authority = rest.prefix { $0 != "/" && $0 != "?" }
         guard !authority.contains("@") else {
-            self.fail("must be \(expected); name and password go into headers, as authorization")
+            self.fail("must be \(expected); put credentials in an authorization entry of headers")
             return nil
         }
         guard let scheme else {
             return fail((try? Endpoint(text, for: .connecting)).map { _ in "write http://\(text)" })
         }
-        guard Names.isVisibleASCII(text), !text.contains("#") else { return fail("write other characters as %20") }
+        guard Names.isVisibleASCII(text), !text.contains("#") else { return fail("percent-encode other characters") }
         let hasPort = authority.last != "]" && authority.contains(":")
         let standard = scheme == "http://" ? 80 : 443
         do throws(AddressProblem) {

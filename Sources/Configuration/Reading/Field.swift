@@ -1,7 +1,7 @@
-/// A value of the file with its path, and the readers of simple values.
+/// A configuration value with its key path and location, and parsers for scalar types.
 ///
-/// A reader that finds something wrong reports it and gives nil; the section then goes on with a default, so that one
-/// pass finds every error.
+/// A parser reports an invalid value and returns nil; the section continues with a default, so that one pass finds
+/// every error.
 struct Field {
     var value: Tree.Value
     var location: SourceLocation
@@ -10,30 +10,30 @@ struct Field {
     /// The path without user-defined names and list indices, such as `pools.tls.ca`.
     var schemaPath: String = ""
 
-    /// Reports an error of this value.
+    /// Reports an error at this value.
     func fail(_ message: String) {
         report.add(message, path: path, at: location)
     }
 
-    /// Reports what works and is most likely not what was meant.
+    /// Reports a value that is valid but probably a mistake.
     func warn(_ message: String) {
         report.warn(message, path: path, at: location)
     }
 
-    /// Reports that the value is not what it must be; silent when the value was already reported.
+    /// Reports "must be ..., got ...", unless the value was already reported as invalid.
     func failExpecting(_ expected: String, remedy: String? = nil) {
         if case .invalid = value { return }
         let got = value.isEmpty ? "nothing" : value.shown
         fail("must be \(expected), got \(got)" + (remedy.map { "; " + $0 } ?? ""))
     }
 
-    /// Text, with or without quotes; numbers are taken as they are written.
+    /// A quoted or unquoted string; numbers are returned as written.
     func text(expecting expected: String = "text") -> String? {
         switch value {
         case .plain(let text) where !value.isEmpty: return text
         case .quoted(let text): return text
         case .secret:
-            fail("may be shown to others, so it takes no text of ${file:PATH}; write it out, or use ${env:NAME}")
+            fail("is not kept secret, so it cannot use ${file:PATH}; write it out, or use ${env:NAME}")
             return nil
         case .plain, .list, .mapping, .invalid:
             failExpecting(expected)
@@ -41,7 +41,7 @@ struct Field {
         }
     }
 
-    /// Text that is never shown to anybody, so that it may be a secret from a file (`${file:PATH}`).
+    /// A string that is never displayed, and so may be a secret from `${file:PATH}`.
     func hiddenText(expecting expected: String) -> String? {
         if case .secret(let text) = value { text } else { text(expecting: expected) }
     }
@@ -49,13 +49,13 @@ struct Field {
     /// The keys of a mapping; nil for any other value.
     var names: [String]? { if case .mapping(let entries) = value { entries.map(\.key) } else { nil } }
 
-    /// Whether the value is a certain keyword, such as `auto`, in capitals or not.
+    /// Whether the value is a keyword such as `auto`, ignoring case.
     func isWord(_ word: String) -> Bool { value.scalar?.lowercased() == word }
 
     /// Whether the value switches something off.
     var isOff: Bool { value.truth == false }
 
-    /// A name by ``Names/isName(_:)``.
+    /// A name that satisfies ``Names/isName(_:)``.
     func name() -> String? {
         guard let name = text(expecting: "a name") else { return nil }
         guard Names.isName(name) else {
@@ -65,9 +65,9 @@ struct Field {
         return name
     }
 
-    /// The absolute path of something, without a final `/`.
+    /// An absolute path without a trailing `/`.
     ///
-    /// `mayBeBundled`: Whether a rollout may supply the file. That is unsafe for files that name sockets or hold secrets.
+    /// `mayBeBundled` lets a rollout supply the file, which is unsafe for files that name sockets or hold secrets.
     func absolutePath(of what: String, or other: String? = nil, mayBeBundled: Bool = false) -> String? {
         let expected = (other.map { "\($0), or " } ?? "") + "the absolute path of \(what)"
         guard let path = text(expecting: expected) else { return nil }
@@ -118,9 +118,7 @@ struct Field {
         return size
     }
 
-    /// One of a few words.
-    ///
-    /// Capitals make no difference.
+    /// One of the given keywords, ignoring case.
     func choice(of names: [String]) -> String? {
         guard let text = value.scalar else {
             failExpecting(Shown.choice(names))

@@ -1,6 +1,6 @@
-/// Keys as other products name them, and what they are called here.
+/// Maps other proxies' configuration keys to Apus keys, for hints.
 enum ForeignKeys {
-    /// Apus's names for the keys of other products; of several, the first that the section knows is meant.
+    /// The candidates for each foreign key; the first one valid in the section is used.
     private static let names: [String: [String]] = [
         "auth_basic": ["basic_auth"], "auth_request": ["forward_auth"],
         "backend": ["pool", "backends", "pools"], "backends": ["pools"], "balance": ["algorithm"],
@@ -16,7 +16,7 @@ enum ForeignKeys {
         "use_backend": ["pool"],
     ]
 
-    /// What a key is called here, among the keys of a section.
+    /// The Apus equivalent of a key, among the keys of a section.
     static func name(for written: String, among keys: [String]) -> String? {
         names[written.lowercased()]?.first(where: keys.contains)
     }

@@ -1,25 +1,26 @@
-/// Reads a configuration's file and all that it includes into one tree.
+/// Reads a configuration file and its includes into one tree.
 ///
-/// Each file has sections of its own; `listeners` and `pools` may be spread over several. What a file includes follows it.
+/// Each section belongs to one file, except that `listeners` and `pools` may span several. Included files follow the
+/// including file.
 struct Inclusion {
-    /// Files that a configuration may have.
+    /// The maximum number of files in a configuration.
     static let fileLimit = 1_000
-    /// Sections whose entries may stand in several files.
+    /// Sections whose entries may span several files.
     private static let sharedSections: Set<String> = ["listeners", "pools"]
-    /// Further ones whose entries may stand in the host's own files and in a shared part.
+    /// Sections that may also be split between the host's files and the shared fragment.
     private static let splitSections: Set<String> = ["maps", "certificates"]
 
     private let report: FaultReport
     private var surroundings: any Surroundings
-    /// Where the configuration names each file that was read, by the file's identity.
+    /// Where each file was included, keyed by file identity.
     private var places: [String: SourceLocation] = [:]
     /// Files that remain to be read, the next one last.
     private var waiting: [Named] = []
     private var size = 0
-    /// Whether all files could be read: without one of them, others seem to lack what is in it.
+    /// Whether every file could be read; otherwise, validation would report spurious missing entries.
     private var isWhole = true
     private var sections: [Tree.Entry] = []
-    /// Where sections and the entries of shared ones are, by their paths.
+    /// The index of each section in `sections`; `owners` has the location of each mergeable entry.
     private var indices: [String: Int] = [:]
     private var owners: [String: SourceLocation] = [:]
 
@@ -29,17 +30,17 @@ struct Inclusion {
         var field: Field
     }
 
-    /// `report`: Gets the errors; it knows the first file already.
+    /// `report` receives the errors and must already have the main file.
     init(report: FaultReport, surroundings: any Surroundings) {
         self.report = report
         self.surroundings = surroundings
     }
 
-    /// The tree of a file with all that it includes; nil, after a report, when one of them cannot be read.
+    /// Returns the merged tree; reports an error and returns nil if a file cannot be read.
     mutating func tree(of bytes: [UInt8], named path: String, sharing shared: SharedPart? = nil) -> Tree? {
         places[surroundings.identity(of: path)] = SourceLocation(line: 1, column: 1)
         guard var root = part(bytes, source: 0, path: path) else { return nil }
-        // A root that is no mapping is reported by the reader of the tree.
+        // The caller reports a root that is not a mapping.
         guard case .mapping(let entries) = root.value else { return root }
         take(entries, of: path)
         while let next = waiting.popLast() { read(next) }
@@ -59,7 +60,6 @@ struct Inclusion {
         return isWhole ? root : nil
     }
 
-    /// The tree of one file.
     private mutating func part(_ bytes: [UInt8], source: Int, path: String) -> Tree? {
         func fail(_ message: String, at place: SourceLocation) {
             var place = place
@@ -70,7 +70,7 @@ struct Inclusion {
         guard size <= Configuration.fileSizeLimit else {
             let remedy = "split the node's work or shorten the file"
             let what = source == 0 ? "" : " with all files before it"
-            // Of a long file only the beginning was read, so its size is not known.
+            // An oversized file is only partly read, so its size is unknown.
             fail("must be at most 1 MiB\(what); \(remedy)", at: SourceLocation(line: 1, column: 1))
             return nil
         }
@@ -86,7 +86,7 @@ struct Inclusion {
         }
     }
 
-    /// Reads an included file, and takes over what is in it.
+    /// Reads an included file and adds its sections.
     private mutating func read(_ file: Named) {
         let shown = Shown.line(file.path)
         let identity = surroundings.identity(of: file.path)
@@ -94,12 +94,12 @@ struct Inclusion {
             isWhole = false
             let isFirst = other == SourceLocation(line: 1, column: 1)
             let reason = isFirst ? "is the configuration itself" : "is included already at \(report.text(of: other))"
-            file.field.fail("\(shown) \(reason); include each file once, such as those of a folder: conf.d/*.yaml")
+            file.field.fail("\(shown) \(reason); include each file once, for example with conf.d/*.yaml")
             return
         }
         places[identity] = file.field.location
         guard places.count <= Self.fileLimit else {
-            if isWhole { file.field.fail("must be at most \(Self.fileLimit) files in all; put some into one") }
+            if isWhole { file.field.fail("must be at most \(Self.fileLimit) files in total; merge some of them") }
             isWhole = false
             return
         }
@@ -126,9 +126,9 @@ struct Inclusion {
         }
     }
 
-    /// Takes over the sections of a file, and notes what it includes.
+    /// Adds a file's sections and queues its includes.
     private mutating func take(_ entries: [Tree.Entry], of path: String) {
-        // Keys with x- hold values that others refer to (`*name`), and mean nothing by themselves.
+        // Keys with the `x-` prefix only hold YAML anchors.
         for entry in entries where !entry.key.hasPrefix("x-") && isAllowed(entry) {
             if entry.key == "include" {
                 waiting += files(of: entry, in: Self.directory(of: path)).reversed()
@@ -146,7 +146,7 @@ struct Inclusion {
         }
     }
 
-    /// Reports what a shared part has, and only the host's own files may have.
+    /// Returns false and reports an error for a host-only section in a shared fragment.
     private func isAllowed(_ entry: Tree.Entry) -> Bool {
         guard report.shared != nil else { return true }
         let field = Field(
@@ -160,7 +160,7 @@ struct Inclusion {
         return field.isKeyAllowed
     }
 
-    /// Adds the entries of a section that another file has, too.
+    /// Merges a section that an earlier file also defines.
     private mutating func join(_ entry: Tree.Entry, with index: Int) {
         let isSplit = report.shared != nil && Self.splitSections.contains(entry.key)
         guard Self.sharedSections.contains(entry.key) || isSplit, case .mapping(let more) = entry.tree.value,
@@ -197,7 +197,7 @@ struct Inclusion {
         }
     }
 
-    /// What paths in a file are relative to: empty, or with a final `/`.
+    /// The base directory for a file's relative paths: empty, or with a trailing `/`.
     private static func directory(of path: String) -> String {
         path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
     }

@@ -1,21 +1,19 @@
-/// Puts texts from the environment and from files into values: `${env:NAME}`, `${env:NAME|otherwise}` and `${file:PATH}`.
+/// Expands `${env:NAME}`, `${env:NAME|default}` and `${file:PATH}` in configuration values.
 ///
-/// Any other `${}` is left as it is, since it may stand for a value of a request.
+/// Any other `${}` is left unchanged, since it may be a request variable.
 struct Insertions {
-    /// Bytes of a file whose text is put into a value.
+    /// The maximum size in bytes of a `${file:PATH}` file.
     static let fileLimit = 65_536
 
-    /// Where the texts are.
     let surroundings: any Surroundings
-    /// What paths of files are relative to: empty, or with a final `/`.
+    /// The base directory for relative paths: empty, or with a trailing `/`.
     let directory: String
 
-    /// Why a text cannot be inserted.
     private struct Problem: Error {
         var message: String
     }
 
-    /// A value of the file with its texts inserted; `.invalid`, after a report, when one of them is not available.
+    /// Returns the expanded value; reports an error and returns `.invalid` if a variable or file is unavailable.
     func value(of text: String, isPlain: Bool, path: String, at place: SourceLocation, report: FaultReport)
         -> Tree.Value
     {
@@ -51,7 +49,7 @@ struct Insertions {
         return (whole + rest, isSecret)
     }
 
-    /// The value of `NAME` or `NAME|otherwise`; nil when that is no name of a variable.
+    /// The value of `NAME` or `NAME|default`; nil if NAME is not a valid variable name.
     private func variable(_ written: Substring) throws(Problem) -> String? {
         let name = String(written.prefix { $0 != "|" })
         guard let first = name.unicodeScalars.first, !("0"..."9").contains(first),
@@ -63,11 +61,12 @@ struct Insertions {
                 if isHidden {
                     throw Problem(
                         message:
-                            "a shared configuration reads variables that begin with \(SharedPart.variablePrefix) alone; rename it"
+                            "a shared configuration may only read variables that begin with "
+                            + "\(SharedPart.variablePrefix); rename it"
                     )
                 }
-                let remedy = "set it, or write ${env:\(Shown.line(name))|VALUE} with a value for that case"
-                throw Problem(message: "the environment has no \(Shown.line(name)); \(remedy)")
+                let remedy = "set it, or write ${env:\(Shown.line(name))|VALUE} to give a default"
+                throw Problem(message: "environment variable \(Shown.line(name)) is not set; \(remedy)")
             }
             return String(written.dropFirst(name.count + 1))
         }
@@ -94,18 +93,18 @@ struct Insertions {
         guard var text = try? SourceText.decoded(bytes) else {
             throw Problem(message: "\(shown) is not UTF-8 text; save it as UTF-8")
         }
-        // A line break of Windows is one character, too.
+        // CRLF is a single `Character`.
         if text.last?.isNewline == true { text.removeLast() }
         guard !text.isEmpty else { throw Problem(message: "\(shown) is empty; write the text into it") }
         try check(text, from: shown)
         return text
     }
 
-    /// Refuses an inserted text that looks like a value of a request (`${name}`): inserted texts are taken literally.
+    /// Rejects substituted text that looks like a request variable (`${name}`), since substitutions are literal.
     private func check(_ text: String, from name: String) throws(Problem) {
         guard Template(text).hasValues else { return }
         throw Problem(
-            message: "the text of \(name) has a name in ${}, which would stand for something of a request; remove it"
+            message: "the text of \(name) contains ${}, which would be expanded as a request variable; remove it"
         )
     }
 }

@@ -1,13 +1,13 @@
-/// Finds the name that a misspelt one was meant to be.
+/// Suggests a correction for a misspelled name.
 enum NearestName {
-    /// A beginning at least this long stands for the whole name (`warn`, `leastconn`).
+    /// A prefix at least this long matches the whole name (`warn`, `leastconn`).
     private static let prefixLength = 3
     /// Names with a greater edit distance are other words, not typing errors.
     private static let distanceLimit = 3
 
-    /// The name nearest to `written`; nil when none is near.
+    /// The name closest to `written`, if any is close.
     ///
-    /// Case, `-` and `_` do not count; a third of the letters may be wrong, three at most.
+    /// Ignores case, `-` and `_`; up to a third of the letters, at most three, may differ.
     static func of(_ written: String, among names: [String]) -> String? {
         let wanted = normalized(written)
         var best: (name: String, distance: Int)?

@@ -2,18 +2,18 @@
 struct Section {
     let field: Field
 
-    /// Makes a section of a mapping and reports the keys it does not know.
+    /// Wraps a mapping and reports its unknown keys.
     ///
     /// - Parameters:
-    ///   - field: What should be a mapping; nil is returned, after a report, when it is not.
-    ///   - keys: The keys a section may have.
-    ///   - later: Keys of capabilities this version does not have.
+    ///   - field: The value; if it is not a mapping, an error is reported and the result is nil.
+    ///   - keys: The allowed keys.
+    ///   - later: Keys of features that this version does not support.
     init?(_ field: Field, keys: [String], later: [String] = []) {
         guard case .mapping(let entries) = field.value else {
             field.failExpecting(
                 "a mapping with the key\(keys.count == 1 ? "" : "s") \(keys.joined(separator: ", "))",
                 remedy: field.value.isEmpty
-                    ? "indent what belongs to it, or remove the key"
+                    ? "indent its contents, or remove the key"
                     : field.value.scalar.flatMap { Self.spaceRemedy($0, among: keys) }
             )
             return nil
@@ -41,16 +41,16 @@ struct Section {
         return report.hint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
     }
 
-    /// What to do about text such as `pool:web`, which YAML does not take for a key and its value.
+    /// The remedy for text such as `pool:web`, which YAML parses as one scalar.
     private static func spaceRemedy(_ text: String, among keys: [String]) -> String? {
         guard let colon = text.firstIndex(of: ":"), keys.contains(String(text[..<colon])) else { return nil }
-        return "put a space behind the colon of \(Shown.text("\(text[...colon])"))"
+        return "put a space after the colon of \(Shown.text("\(text[...colon])"))"
     }
 
     /// The value of a key; nil when the section has no such key.
     func field(_ key: String) -> Field? { field.entry(key) }
 
-    /// The value of a key that must be there; what it is for is part of the error.
+    /// The value of a required key; `purpose` explains the key in the error message.
     func required(_ key: String, _ purpose: String) -> Field? {
         if let found = field(key) { return found }
         field.report.add(
@@ -61,7 +61,7 @@ struct Section {
         return nil
     }
 
-    /// Reads a key, or gives the default when the key is missing (or wrong, which the reader reports).
+    /// Parses a key, or returns the default if it is missing or invalid.
     func read<Value>(_ key: String, default standard: Value, _ read: (Field) -> Value?) -> Value {
         field(key).flatMap(read) ?? standard
     }

@@ -1,6 +1,6 @@
-/// How pieces of the file look in an error: always one line, never longer than is of use.
+/// Formats configuration text for error messages, on one line and truncated.
 enum Shown {
-    /// Characters of a piece of text that are shown.
+    /// The maximum number of characters shown.
     private static let limit = 64
 
     static func text(_ text: String) -> String {
@@ -48,7 +48,7 @@ enum Shown {
 }
 
 extension Tree.Value {
-    /// What an error says it got.
+    /// The value as shown after "got" in an error.
     var shown: String {
         switch self {
         case .plain(let text):

@@ -1,7 +1,7 @@
 import Base
 
 extension Field {
-    /// Ranges that a list may have.
+    /// The maximum number of ranges in a list.
     private static let rangeLimit = 1_024
     private static let expectedRange = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
 
@@ -21,14 +21,14 @@ extension Field {
         let bits = literal.bytes.count * 8
         guard parts.count == 2 else { return .network(bytes: literal.bytes, prefix: bits) }
         guard let prefix = Quantity.natural(parts[1]), (0...bits).contains(prefix) else {
-            failExpecting(Self.expectedRange, remedy: "the number behind the / is 0 to \(bits)")
+            failExpecting(Self.expectedRange, remedy: "the prefix length must be 0 to \(bits)")
             return nil
         }
         let network = Self.network(of: literal.bytes, prefix: prefix)
         guard network == literal.bytes else {
             failExpecting(
                 Self.expectedRange,
-                remedy: "bits behind the first \(prefix) must be zero: write \(Self.text(of: network))/\(prefix)"
+                remedy: "bits after the first \(prefix) must be zero: write \(Self.text(of: network))/\(prefix)"
             )
             return nil
         }

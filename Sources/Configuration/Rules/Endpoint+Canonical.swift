@@ -1,10 +1,10 @@
 import Base
 
 extension Endpoint {
-    /// Bytes of an address that nodes tell one another, at most.
+    /// The maximum length in bytes of an address shared between nodes.
     private static let sharedTextMax = 255
 
-    /// The form that all ways to write one address have in common, such as `[fd00::7]:8000` for `[FD00:0::7]:8000`.
+    /// The normalized form, such as `[fd00::7]:8000` for `[FD00:0::7]:8000`.
     package var canonical: Endpoint {
         switch self {
         // There is only one way to write an IPv4 address.
@@ -17,11 +17,11 @@ extension Endpoint {
         }
     }
 
-    /// Reads the address of a backend as the configuration does, for one that all nodes are to use.
+    /// Parses a backend address for use across the cluster.
     ///
     /// - Parameter text: `HOST:PORT` or `unix:PATH`.
     /// - Returns: The address in its ``canonical`` form.
-    /// - Throws: What to write instead.
+    /// - Throws: An error that says how to correct the address.
     package static func ofBackend(_ text: String) throws(AddressProblem) -> Endpoint {
         let endpoint = try Endpoint(text, for: .connecting).canonical
         guard endpoint.text.utf8.count <= sharedTextMax else {

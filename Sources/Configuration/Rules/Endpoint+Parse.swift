@@ -1,12 +1,12 @@
 import Base
 
-/// Why a text is no address; the second half of an error.
+/// An invalid address; the remedy becomes the second half of the error message.
 package struct AddressProblem: Error, Equatable {
     package var remedy: String
 }
 
 extension Endpoint {
-    /// Bytes of a Unix socket's path that Linux takes (`sun_path` without its final zero byte).
+    /// The maximum Unix socket path length on Linux (`sun_path` without its NUL).
     private static let unixPathLimit = 107
 
     init(_ text: String, for use: Use) throws(AddressProblem) {
@@ -22,7 +22,7 @@ extension Endpoint {
         } else if text.hasPrefix("/") {
             throw AddressProblem(remedy: "write unix:PATH for a Unix socket")
         } else if let list = Shown.list(in: text) {
-            throw AddressProblem(remedy: use.allowsNames ? "write a list: \(list)" : "only one address goes here")
+            throw AddressProblem(remedy: use.allowsNames ? "write a list: \(list)" : "only one address is allowed")
         } else if text.hasPrefix("[") {
             self = try Self.bracketed(text, for: use)
         } else {
@@ -46,8 +46,7 @@ extension Endpoint {
         }
     }
 
-    /// Quickly reads an IPv4 address with a port, which thousands of backends may have; nil for all else, which needs more
-    /// checks.
+    /// The fast path for an IPv4 address and port, since lists may have thousands; nil for anything else.
     private static func usual(_ text: String, for use: Use) -> Endpoint? {
         guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedAddress(v4: text[..<colon]) != nil,
             let port = try? port(text[colon...].dropFirst(), for: use)
@@ -74,7 +73,7 @@ extension Endpoint {
         }
         let address = text[text.index(after: text.startIndex)..<close]
         guard ScopedAddress(v6: address) != nil else {
-            throw AddressProblem(remedy: "what stands between [ and ] is no IPv6 address")
+            throw AddressProblem(remedy: "the text in brackets is not an IPv6 address")
         }
         let rest = text[text.index(after: close)...]
         guard rest.hasPrefix(":") else {
@@ -108,7 +107,7 @@ extension Endpoint {
             throw AddressProblem(remedy: "names are not looked up here; write an IP address")
         }
         guard Names.isDomain(name) else {
-            throw AddressProblem(remedy: "\(Shown.text(host)) is no host name")
+            throw AddressProblem(remedy: "\(Shown.text(host)) is not a valid host name")
         }
         return .host(host, port: port)
     }

@@ -1,16 +1,16 @@
 extension Endpoint {
     enum Use {
-        /// To be bound: an IP address with a port, or a Unix socket.
+        /// A listening address: an IP address with a port, or a Unix socket.
         case listening
-        /// To be connected to: also a host name; the port cannot be 0.
+        /// An address to connect to, which may have a host name; the port cannot be 0.
         case connecting
-        /// To be bound by a member: an IP address with a port.
+        /// The gossip bind address: an IP address with a port.
         case gossip
-        /// To be told to other members: an IP address with a port other than 0.
+        /// The address advertised to members: an IP address with a nonzero port.
         case advertising
-        /// To find a member at: an IP address or a host name, with a port other than 0.
+        /// A seed address: an IP address or host name with a nonzero port.
         case joining
-        /// Of a name server: an IP address with a port.
+        /// An IP address with a port.
         case asking
     }
 }
@@ -22,10 +22,9 @@ extension Endpoint.Use {
     /// Whether a host name will be looked up.
     var allowsNames: Bool { self == .connecting || self == .joining }
 
-    /// Whether a Unix socket will do.
     var allowsUnix: Bool { self == .listening || self == .connecting }
 
-    /// An address of the right form.
+    /// A valid address for error messages.
     var sample: String {
         switch self {
         case .listening: "0.0.0.0:8080"
@@ -45,7 +44,7 @@ extension Endpoint.Use {
         }
     }
 
-    /// The right form in words.
+    /// The expected format, for error messages.
     var form: String {
         switch self {
         case .listening: "an IP address with a port, or unix:PATH"

@@ -1,6 +1,6 @@
-/// Variables as nginx and HAProxy write them, which are plain text here, and the names that mean the same.
+/// Detects nginx and HAProxy variables, which Apus treats as literal text, and suggests equivalents.
 enum ForeignVariables {
-    /// Those of nginx that have another name.
+    /// Maps nginx variables to Apus variables.
     private static let nginx = [
         "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",
         "proxy_add_x_forwarded_for": "client_ip", "remote_port": "client_port", "scheme": "scheme", "host": "host",
@@ -8,17 +8,17 @@ enum ForeignVariables {
         "args": "query", "query_string": "query", "request_id": "request_id",
         "ssl_client_s_dn": "certificate_subject",
     ]
-    /// The same for HAProxy's sample fetches.
+    /// Maps HAProxy sample fetches to Apus variables.
     private static let haproxy = [
         "src": "client_ip", "src_port": "client_port", "dst_port": "port", "path": "path", "query": "query",
         "unique-id": "request_id", "ssl_c_s_dn": "certificate_subject",
     ]
 
-    /// Variables in a text with what to write for each.
+    /// Returns the foreign variables in a string, each with its Apus name.
     ///
-    /// `hasGroups`: Whether `$1` can stand for a group of an expression: otherwise it may be a price.
+    /// `hasGroups` says whether `$1` can be a capture group; otherwise it may be a price.
     static func found(in text: String, hasGroups: Bool) -> [(written: String, name: String)] {
-        // The expressions below are compiled for each call.
+        // Return early, since the regexes below are compiled on every call.
         guard text.contains("%[") || text.replacing("${", with: "").contains("$") else { return [] }
         let dollars = text.matches(of: #/\$([A-Za-z0-9_]+)/#).compactMap { match -> (String, String)? in
             name(ofNginx: String(match.output.1), hasGroups: hasGroups).map { (String(match.output.0), $0) }

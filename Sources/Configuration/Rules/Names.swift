@@ -1,4 +1,4 @@
-/// What names in the file may look like.
+/// Syntax rules for names in the configuration.
 package enum Names {
     /// Name of a node, a listener or a pool: short, and without `/`, so that `POOL/BACKEND` is unambiguous.
     static func isName(_ text: String) -> Bool {
@@ -6,7 +6,7 @@ package enum Names {
         return text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-".unicodeScalars.contains($0) }
     }
 
-    /// A text with `-` for all that a name cannot have; only its beginning may still be wrong.
+    /// Replaces invalid name characters with `-`; the first character may still be invalid.
     static func nameLike(_ text: String, length: Int) -> String {
         String(
             text.unicodeScalars.prefix(length).map { scalar in
@@ -15,7 +15,7 @@ package enum Names {
         )
     }
 
-    /// What ``isName(_:)`` asks for, in words.
+    /// The rule of ``isName(_:)``, for error messages.
     static let nameRule = "1 to 64 letters, digits, \".\", \"_\" and \"-\", beginning with a letter or digit"
 
     /// Name of a backend: may also have the characters of addresses.
@@ -24,10 +24,10 @@ package enum Names {
             && text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-:/%[]".unicodeScalars.contains($0) }
     }
 
-    /// What ``isBackendName(_:)`` asks for, in words.
+    /// The rule of ``isBackendName(_:)``, for error messages.
     static let backendNameRule = "1 to 128 letters, digits and any of . _ - : / % [ ]"
 
-    /// A token (RFC 9110, 5.6.2): name of a method, a field or a cookie.
+    /// Whether a string is a token (RFC 9110, 5.6.2), as used for method, header and cookie names.
     static func isToken(_ text: String) -> Bool {
         !text.isEmpty
             && text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "!#$%&'*+-.^_`|~".unicodeScalars.contains($0) }

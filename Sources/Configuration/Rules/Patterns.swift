@@ -1,6 +1,6 @@
-/// Patterns that people know from other proxies, which mean something else here, and how they are written here.
+/// Converts other proxies' globs and search regexes to Apus's full-match patterns.
 package enum Patterns {
-    /// What to write for a path with `*`, which stands for itself; nil for a path without.
+    /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
     static func remedy(forPath path: String) -> String? {
         guard path.contains("*") else { return nil }
         if path.contains(".*") || path.contains("(") { return "path_regex: \(Shown.text(path))" }
@@ -14,9 +14,9 @@ package enum Patterns {
         return "path_regex: \(Shown.text(expression(for: path, anything: "[^/]*")))"
     }
 
-    /// The expression for a value in which `*` is meant to stand for anything; nil for a value that is fine as it is.
+    /// The regex for a value whose `*` looks like a wildcard; otherwise nil.
     ///
-    /// Not every `*` is meant so: requests do have fields that say `*`, `*/*` or `text/*`.
+    /// `*`, `*/*` and `text/*` are real header values.
     static func expression(forValue value: String) -> String? {
         let isMediaRange =
             value.hasSuffix("/*") && !value.hasPrefix("/") && !value.dropLast(2).dropFirst().contains("*")
@@ -33,18 +33,18 @@ package enum Patterns {
             default: expression.unicodeScalars.append(scalar)
             }
         }
-        // In a path, a `*` at the end is meant for all further segments, too.
+        // A trailing `*` in a path also covers all further segments.
         guard text.hasSuffix("*"), anything != ".*" else { return expression }
         return String(expression.dropLast(anything.count)) + ".*"
     }
 
-    /// The expression that matches whole values as this one would any part of them; nil for one without `^` or `$` at an end.
+    /// Converts a search regex with `^` or `$` to a full-match regex; nil if it has no anchor.
     static func wholeForm(of expression: String) -> String? {
         let (whole, isAnchored) = whole(expression)
         return isAnchored ? whole : nil
     }
 
-    /// The expression that matches whole values as this one finds a part of them, and whether this one has `^` or `$` at an end.
+    /// Converts a search regex to a full-match regex, and reports whether it had a `^` or `$` anchor.
     package static func whole(_ expression: String) -> (expression: String, wasAnchored: Bool) {
         guard hasSimpleSyntax(expression) else {
             // `\E` ends an open `\Q`, and has no effect otherwise.
@@ -76,13 +76,13 @@ package enum Patterns {
 
     private static func endsWithAnything(_ expression: Substring) -> Bool { ends(expression, with: ".*") }
 
-    /// Whether an expression ends with a special character that is not escaped by a backslash.
+    /// Whether a regex ends with an unescaped metacharacter.
     private static func ends(_ expression: Substring, with sign: String) -> Bool {
         guard expression.hasSuffix(sign) else { return false }
         return expression.dropLast(sign.count).reversed().prefix { $0 == "\\" }.count.isMultiple(of: 2)
     }
 
-    /// The parts between those `|` that are outside of groups and character classes.
+    /// Splits a regex at each top-level `|`.
     private static func alternatives(of expression: String) -> [String] {
         var alternatives = [""]
         var depth = 0

@@ -1,4 +1,4 @@
-/// Numbers, durations and sizes as the file writes them.
+/// Parses and formats the configuration's numbers, durations and sizes.
 enum Quantity {
     /// A decimal number without sign `+`, leading zeros, underscores and the like.
     static func integer(_ text: String) -> Int? {
@@ -6,7 +6,7 @@ enum Quantity {
         return natural(String(text.dropFirst())).map { -$0 }
     }
 
-    /// The same without a sign, for parts of a value: -0 would be in their range.
+    /// An unsigned decimal number, for parts of a value where `-0` must be invalid.
     static func natural(_ text: String) -> Int? {
         isDigits(text[...]) && (text == "0" || text.first != "0") ? Int(text) : nil
     }
@@ -31,9 +31,9 @@ enum Quantity {
         return .milliseconds(sum)
     }
 
-    /// Bytes of `512B`, `64KiB`, `1MiB`, `1GiB`; also `64 KiB`, `64Ki` and `0`, in capitals or not.
+    /// Parses `512B`, `64KiB`, `1MiB`, `1GiB`, `64 KiB`, `64Ki` or `0` as bytes, ignoring case.
     ///
-    /// Powers of 1,000 (`KB`, `MB`) are refused: half of the world's programs mean 1,024 by them.
+    /// `KB` and `MB` are rejected because they are ambiguous.
     static func size(_ text: String) -> Int? {
         if text == "0" { return 0 }
         let (number, name, after) = part(of: text[...])
@@ -63,14 +63,14 @@ enum Quantity {
         return unit.map { "\(bytes / $0.bytes)\($0.name)" } ?? "\(bytes)B"
     }
 
-    /// What to do about something that is no duration.
+    /// The remedy for an invalid duration.
     static func durationRemedy(_ value: Tree.Value) -> String? {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)s" }
         return text.contains(".") ? "use a whole number and a smaller unit" : nil
     }
 
-    /// What to do about something that is no size.
+    /// The remedy for an invalid size.
     static func sizeRemedy(_ value: Tree.Value) -> String? {
         guard let text = value.scalar else { return nil }
         if integer(text) != nil { return "add a unit, such as \(text)B" }
@@ -96,7 +96,7 @@ enum Quantity {
         unit.lowercased().filter { $0 != "i" && $0 != "b" }
     }
 
-    /// The number and the unit that a text begins with, and what follows; spaces may stand between.
+    /// Splits off a leading number and unit, which may be separated by spaces.
     private static func part(of text: Substring) -> (number: Int?, unit: String, rest: Substring) {
         let digits = text.prefix { $0.isASCII && $0.isNumber }
         let unit = text[digits.endIndex...].drop { $0 == " " }

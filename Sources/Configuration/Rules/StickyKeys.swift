@@ -1,5 +1,5 @@
 extension Configuration {
-    /// Reports pools whose sticky cookies only the node that set them could read: those of a cluster without a key.
+    /// Reports sticky pools without a key in a keyless cluster, where nodes could not read each other's cookies.
     static func checkStickyKeys(_ section: Section, pools: [Pool], cluster: Cluster?) {
         guard cluster?.security == .insecure, let list = section.field("pools"), case .mapping(let entries) = list.value
         else { return }

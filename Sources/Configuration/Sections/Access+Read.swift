@@ -1,7 +1,6 @@
-/// The keys for authentication and for requests of other origins: a listener's, which hold for all its routes, or a route's,
-/// which take precedence.
+/// The authentication, CORS and request ID settings of a listener, or of a route that overrides them.
 struct AccessKeys: Sendable, Equatable {
-    /// Keys one of which says how clients prove who they are.
+    /// The keys that select an authentication method.
     private static let authentication = ["basic_auth", "forward_auth", "openid", "jwt"]
     static let names = authentication + ["cors", "request_id"]
 
@@ -26,7 +25,7 @@ struct AccessKeys: Sendable, Equatable {
             let open = hidden.isEmpty ? nil : Route.AuthenticationMethod.open(hiding: hidden)
             authentication = field.isOff ? open : Self.read(field, key, pools: pools, within: outer.authentication)
         }
-        // Who turns off tokens beside a sign-in does not mean to let everybody in.
+        // `jwt: off` must not also disable the inherited OIDC login.
         if given == ["jwt"], section.field("jwt")?.isOff == true, case .openID(var signIn) = outer.authentication {
             signIn.tokens = nil
             authentication = .openID(signIn)
@@ -60,12 +59,12 @@ struct AccessKeys: Sendable, Equatable {
     func check(_ section: Section, of route: Route) {
         if case .redirect = route.target {
             for key in Self.authentication where section.field(key)?.isOff == false {
-                section.field(key)?.fail("has no effect with redirect, which tells nothing secret; remove it")
+                section.field(key)?.fail("has no effect with redirect, which reveals nothing secret; remove it")
             }
         }
         let methods = route.match.methods
         if let field = section.field("cors"), !field.isOff, !methods.isEmpty, !methods.contains("OPTIONS") {
-            field.warn("browsers ask by OPTIONS first, which this route does not match; add it to match.methods")
+            field.warn("CORS preflights use OPTIONS, which this route does not match; add it to match.methods")
         }
     }
 
@@ -84,7 +83,7 @@ struct AccessKeys: Sendable, Equatable {
 extension Route.HeaderChanges {
     private static let requestID = "x-request-id"
 
-    /// Sets the header field with the request's ID, unless the route changes that field itself.
+    /// Sets `X-Request-ID`, unless the route changes that header itself.
     fileprivate mutating func nameRequest() {
         let names = (set + add).map { $0.name.lowercased() } + remove
         if !names.contains(Self.requestID) {
@@ -94,7 +93,7 @@ extension Route.HeaderChanges {
 }
 
 extension Listener {
-    /// Warns where passwords and tokens can be read on their way.
+    /// Warns if passwords or tokens arrive without TLS.
     func checkSecrecy(_ section: Section) {
         let needsSecrecy = routes.contains { route in
             switch route.authentication {
@@ -102,8 +101,7 @@ extension Listener {
             case .service, .open, nil: false
             }
         }
-        // A proxy or load balancer in front that the listener trusts may have ended the client's TLS; nothing here tells whether
-        // it has.
+        // A trusted proxy in front may have terminated TLS, which the configuration does not reveal.
         guard needsSecrecy, tls == nil, trustedProxies.isEmpty, acceptProxy.isEmpty, address?.isOfThisHost != true
         else {
             return
@@ -111,8 +109,8 @@ extension Listener {
         let place =
             ["basic_auth", "openid", "jwt", "routes"].lazy.compactMap { section.field($0) }.first ?? section.field
         place.warn(
-            "passwords and tokens come here without TLS, for everybody on their way to read; add tls to the listener, or name "
-                + "the proxy before it that has it in trusted_proxies"
+            "passwords and tokens arrive without TLS and can be intercepted; add tls to the listener, or list "
+                + "the proxy that terminates TLS in trusted_proxies"
         )
     }
 }

@@ -1,11 +1,11 @@
 import Base
 
-/// Finds two things of one node that want the same address, or the same socket of systemd.
+/// Detects conflicts between a node's listening addresses and systemd sockets.
 struct AddressClaims {
-    /// The protocol that a port is taken for: TCP and UDP have ports of their own.
+    /// TCP and UDP have separate port spaces.
     private enum Transport: Hashable { case tcp, udp }
 
-    /// A port, a path or a socket of systemd that two owners may both want.
+    /// A port, Unix socket path or systemd socket.
     private struct Place: Hashable {
         private enum Spot: Hashable {
             case port(Int)
@@ -32,7 +32,7 @@ struct AddressClaims {
         }
     }
 
-    /// On which of the host's addresses a port is taken.
+    /// The local addresses that a port is bound on.
     enum Reach: Equatable {
         /// `[::]`, which takes IPv4 too.
         case all
@@ -62,13 +62,13 @@ struct AddressClaims {
         var owner: String
         var places: [Place]
         var reach: Reach
-        /// Where it is written; nil for a key that the file leaves to its default.
+        /// The configured value; nil for a default address.
         var field: Field?
         /// Whether it is used only where systemd passes no socket, so that it conflicts only with the very same address.
         var isFallback = false
-        /// Whether it is a UDP listener's: of two of them the kernel prefers the one with the narrower address.
+        /// Whether the owner is a UDP listener; two may share a port, and the kernel prefers the more specific address.
         var isShared = false
-        /// What to do when it is taken.
+        /// The advice shown on a conflict.
         var remedy = "choose another address or port"
 
         func meets(_ other: Self) -> Bool {
@@ -77,8 +77,7 @@ struct AddressClaims {
         }
     }
 
-    /// Those of default addresses come first, so that a conflict is reported at an address that is in the file and can be
-    /// changed.
+    /// Default addresses come first, so that a conflict is reported at an address in the file.
     private var claims: [Claim] = []
 
     init(
@@ -128,7 +127,7 @@ struct AddressClaims {
         return entries.first { $0.key == key }
     }
 
-    /// The value of a key that was read, for a report about it.
+    /// The value of a key, for reporting an error at it.
     static func written(_ key: String, of field: Field?) -> Field? {
         guard let field, let entry = Self.entry(key, of: field) else { return nil }
         return Field(

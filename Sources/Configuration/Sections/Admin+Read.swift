@@ -1,11 +1,11 @@
-/// The `admin` section as it is written.
+/// The parsed `admin` section.
 struct AdminSection {
-    /// Addresses that one node's admin API may have.
+    /// The maximum number of admin addresses.
     private static let addressLimit = 8
-    /// Names by which browsers may ask.
+    /// The maximum number of entries in `hosts`.
     private static let hostLimit = 64
 
-    /// Where the API answers, each with its place in the file; none with `off`.
+    /// The listening addresses with their source values; empty with `off`.
     private(set) var addresses: [(endpoint: Endpoint, field: Field)] = []
     /// The section's other settings.
     private(set) var access = Configuration.AdminAccess()
@@ -33,7 +33,7 @@ struct AdminSection {
     }
 
     private static func addresses(_ section: Section) -> [(endpoint: Endpoint, field: Field)] {
-        let purpose = "where the admin API answers, such as 127.0.0.1:9901"
+        let purpose = "where the admin API listens, such as 127.0.0.1:9901"
         guard let field = section.required("address", purpose) else { return [] }
         let fields = if case .list = field.value { field.list(of: "addresses", limit: addressLimit) } else { [field] }
         return fields.compactMap { field in field.endpoint(for: .listening).map { ($0, field) } }
@@ -54,14 +54,14 @@ struct AdminSection {
         let hasSocket = addresses.contains { if case .unix = $0.endpoint { true } else { false } }
         if access.commands == .socket, !hasSocket, !addresses.isEmpty {
             section.field("commands")?.warn(
-                "no command is taken: address has no Unix socket; add one, such as unix:/run/apus/admin.sock"
+                "all commands are rejected: address has no Unix socket; add one, such as unix:/run/apus/admin.sock"
             )
         }
         guard section.field("token_file") == nil, access.commands == .all else { return }
         for (endpoint, field) in addresses where !endpoint.isOfThisHost {
             field.warn(
-                "whoever reaches \(endpoint.text) may drain backends; set token_file to ask for a token, or "
-                    + "commands: socket to take none there"
+                "anyone who can reach \(endpoint.text) may drain backends; set token_file to require a token, or "
+                    + "commands: socket to reject commands over TCP"
             )
         }
     }

@@ -1,11 +1,11 @@
 extension Answers.ResponseRule {
-    /// Rules of one listener or route.
+    /// The maximum number of rules per listener or route.
     private static let limit = 64
-    /// Conditions and changes of one rule.
+    /// The maximum number of header conditions or replacements per rule.
     private static let fieldLimit = 64
 
     static func read(_ field: Field) -> [Self]? {
-        field.list(of: "rules with what they match and change", limit: self.limit).compactMap(readOne)
+        field.list(of: "response rules", limit: self.limit).compactMap(readOne)
     }
 
     private static func readOne(_ field: Field) -> Self? {
@@ -24,14 +24,14 @@ extension Answers.ResponseRule {
             guard let status = field.integer(in: 200...599) else { return nil }
             guard ![204, 205, 304].contains(status) else {
                 field.fail(
-                    "an answer of status \(status) has no body, and a backend's may have one; give another status"
+                    "a \(status) response has no body, but the backend's may have one; use another status"
                 )
                 return nil
             }
             return status
         }
         if keys.dropFirst().allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; give it headers, replace, expires or status, or take it away")
+            field.fail("changes nothing; give it headers, replace, expires or status, or delete it")
         }
         return rule
     }
@@ -48,7 +48,7 @@ extension Answers.ResponseRule {
     }
 
     private static func readConditions(_ field: Field) -> [Route.NamedValue] {
-        field.named("names of fields and their values", limit: self.fieldLimit).compactMap { entry in
+        field.named("header names and values", limit: self.fieldLimit).compactMap { entry in
             guard Names.isToken(entry.name) else {
                 entry.failName("not a valid header name; use letters, digits and -")
                 return nil
@@ -58,7 +58,7 @@ extension Answers.ResponseRule {
     }
 
     private static func readReplacements(_ field: Field) -> [Replacement] {
-        field.named("names of fields, each with regex and with", limit: self.fieldLimit).compactMap { entry in
+        field.named("header names, each with the keys regex and with", limit: self.fieldLimit).compactMap { entry in
             if let fault = HeaderDirection.response.fault(of: entry.name) {
                 entry.failName(fault)
                 return nil
@@ -68,7 +68,7 @@ extension Answers.ResponseRule {
                 let text = section.required("with", "the new value")?.text(expecting: "a value")
             else { return nil }
             guard Names.isPrintable(text) else {
-                section.field("with")?.fail("a header value has no line breaks and control characters; remove them")
+                section.field("with")?.fail("a header value cannot contain line breaks or control characters; remove them")
                 return nil
             }
             return Replacement(name: entry.name.lowercased(), regex: regex, text: text)

@@ -1,5 +1,5 @@
 extension Answers {
-    /// The keys that listeners and routes have for answers.
+    /// The response settings keys of listeners and routes.
     static let keys = ["error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules"]
 
     static func read(_ section: Section) -> Self {
@@ -23,7 +23,7 @@ extension Answers {
         }
     }
 
-    /// What `404` or `5xx` stands for.
+    /// Parses `404` or `5xx` as a status range.
     static func statuses(_ text: String) -> ClosedRange<Int>? {
         switch text.lowercased() {
         case "4xx": 400...499
@@ -34,14 +34,14 @@ extension Answers {
 }
 
 extension Answers.ErrorPage {
-    /// Entries: all statuses, and two classes of them.
+    /// The 200 error statuses, plus `4xx` and `5xx`.
     private static let statusLimit = 202
 
-    /// Reads `error_pages`; a single status goes before a class.
+    /// Parses `error_pages`; an exact status takes precedence over a class.
     static func read(_ field: Field) -> [Self]? {
         let pages = field.named("statuses and files", limit: statusLimit).flatMap { entry -> [Self] in
             guard let statuses = Answers.statuses(entry.name) else {
-                entry.failName("pages are for a status 400 to 599, 4xx or 5xx")
+                entry.failName("error pages need a status 400 to 599, 4xx or 5xx")
                 return []
             }
             var seen: Set<Format> = []
@@ -51,7 +51,7 @@ extension Answers.ErrorPage {
                 else {
                     return nil
                 }
-                if !seen.insert(format).inserted { file.fail("is the second .\(format.rawValue) for it; keep one") }
+                if !seen.insert(format).inserted { file.fail("is the second .\(format.rawValue) file for this status; keep one") }
                 file.report.expect(file: .page(path), at: file)
                 return Self(statuses: statuses, format: format, path: path)
             }
@@ -63,14 +63,14 @@ extension Answers.ErrorPage {
         let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         if let format = ending == "htm" ? .html : Format(rawValue: ending) { return format }
         field.fail(
-            "what a page is, its name's end tells; rename the file so that it ends in .html, .json, .txt or .http"
+            "unknown error page format; rename the file so that it ends in .html, .json, .txt or .http"
         )
         return nil
     }
 }
 
 extension Answers.Compression {
-    /// Media types that a list may have.
+    /// The maximum number of media types.
     private static let typeLimit = 256
 
     static func read(_ field: Field) -> Self? {
@@ -122,13 +122,13 @@ extension Answers.RewriteBack {
     }
 
     private static func readReplacements(_ field: Field) -> [Answers.Replacement]? {
-        let entries = field.named("what backends write, each with what clients get", limit: replacementLimit)
+        let entries = field.named("backend values and their replacements", limit: replacementLimit)
         return entries.compactMap { entry in
-            guard let text = entry.field.text(expecting: "what clients get") else { return nil }
+            guard let text = entry.field.text(expecting: "a replacement") else { return nil }
             guard !entry.name.isEmpty, Names.isVisibleASCII(entry.name), text.isEmpty || Names.isVisibleASCII(text),
                 !(entry.name + text).contains(";")
             else {
-                entry.field.fail("both texts are visible ASCII, without spaces and semicolons; encode what is not")
+                entry.field.fail("both values must be visible ASCII without spaces or semicolons; encode the rest")
                 return nil
             }
             return Answers.Replacement(from: entry.name, to: text)
@@ -137,14 +137,14 @@ extension Answers.RewriteBack {
 }
 
 extension Route {
-    /// Reads the route's keys for answers, and reports those that have no effect with its target.
+    /// Parses the route's response settings, and reports those that have no effect with its target.
     mutating func readAnswers(_ section: Section) {
         self.answers = Answers.read(section)
         guard let own = ownAnswer else { return }
         let useful =
             (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
         for key in Answers.keys where !useful.contains(key) {
-            section.field(key)?.fail("has no effect with \(own), which no backend sees; remove it")
+            section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
         }
     }
 }

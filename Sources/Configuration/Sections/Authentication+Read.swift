@@ -1,10 +1,10 @@
-// How clients prove who they are: `basic_auth`, `forward_auth` and `jwt`.
+// Parsers for `basic_auth`, `forward_auth` and `jwt`.
 
 extension Route.Passwords {
-    /// Users in the configuration itself; a file may have more.
+    /// The maximum number of inline users; a file may have more.
     private static let userLimit = 1_000
 
-    /// Reads the path of a file of users, or a mapping.
+    /// Parses the path of a users file, or a mapping.
     static func read(_ field: Field) -> Self? {
         var passwords = Self()
         guard case .mapping = field.value else {
@@ -13,20 +13,20 @@ extension Route.Passwords {
         }
         guard let section = Section(field, keys: ["users_file", "users", "realm", "user_header"]) else { return nil }
         passwords.file = section.readOptional("users_file", readFile)
-        for entry in section.field("users")?.named("names, each with the hash of a password", limit: userLimit) ?? [] {
+        for entry in section.field("users")?.named("user names and password hashes", limit: userLimit) ?? [] {
             if entry.name.isEmpty || entry.name.contains(":") || !Names.isPrintable(entry.name) {
-                entry.failName("a user's name has no colon and no control characters; give another name")
+                entry.failName("a user name cannot contain colons or control characters; choose another name")
             }
-            guard let hash = entry.field.hiddenText(expecting: "the hash of a password") else { continue }
+            guard let hash = entry.field.hiddenText(expecting: "a password hash") else { continue }
             field.report.expect(file: .passwordHash(hash), at: entry.field)
             passwords.users[entry.name] = hash
         }
         if (section.field("users_file") == nil) == (section.field("users") == nil) {
-            field.fail("needs the users: give it either users_file, such as /etc/apus/users, or users")
+            field.fail("needs either users_file, such as /etc/apus/users, or users")
         }
         passwords.realm = section.read("realm", default: passwords.realm) { field in
             guard let text = field.text(), text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
-                field.failExpecting("a text of visible ASCII")
+                field.failExpecting("printable ASCII text")
                 return nil
             }
             return text
@@ -36,14 +36,14 @@ extension Route.Passwords {
     }
 
     private static func readFile(_ field: Field) -> String? {
-        guard let path = field.absolutePath(of: "a file of users, as htpasswd writes it") else { return nil }
+        guard let path = field.absolutePath(of: "an htpasswd file") else { return nil }
         field.report.expect(file: .users(path), at: field)
         return path
     }
 }
 
 extension Route.ForwardAuth {
-    /// Fields of one answer.
+    /// The maximum number of names in a header list.
     private static let headerLimit = 64
 
     static func read(_ field: Field, pools: PoolNames) -> Self? {
@@ -53,7 +53,7 @@ extension Route.ForwardAuth {
             field.address(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
         }
         func names(_ key: String) -> [String]? {
-            section.field(key)?.list(of: "names of fields", limit: headerLimit).compactMap { $0.requestFieldName() }
+            section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestFieldName() }
         }
         let copied = names("copy_headers") ?? []
         let signIn = section.readOptional("sign_in") { field in
@@ -64,7 +64,7 @@ extension Route.ForwardAuth {
         let sent = names("send_headers")
         let host = section.readOptional("host") { field in
             let host = field.hostAndPort()
-            if host?.contains("${") == true { field.fail("names the service, whoever asks; leave ${} out") }
+            if host?.contains("${") == true { field.fail("the auth service's host is fixed; remove ${}") }
             return host
         }
         let readers = section.readOptional("sign_in_for") { field in
@@ -74,7 +74,7 @@ extension Route.ForwardAuth {
             field.choice(of: WayBack.allCases.map(\.rawValue)).flatMap(WayBack.init)
         }
         if signIn == nil { section.field("return_to")?.fail("has no effect without sign_in; remove it") }
-        guard let pool = section.required("pool", "whom to ask about each request").flatMap(pools.index) else {
+        guard let pool = section.required("pool", "the pool of the auth service").flatMap(pools.index) else {
             return nil
         }
         var service = Self(pool: pool, path: path, copiedHeaders: copied, signIn: signIn)
@@ -87,7 +87,7 @@ extension Route.ForwardAuth {
 }
 
 extension Route.Tokens {
-    /// Issuers and audiences, each.
+    /// The maximum number of issuers or audiences.
     private static let listLimit = 64
 
     static func read(_ field: Field) -> Self? {
@@ -131,11 +131,11 @@ extension Route.Tokens {
                 ["http://", "https://"].contains { text.hasPrefix($0) }
             }
             if text?.hasPrefix("http://") == true {
-                url.warn("who is between here and there can put keys of his own into the answer; use https")
+                url.warn("an attacker on the network could inject signing keys; use https")
             }
             return text.map { .url($0) }
         }
-        let purpose = "the file of the keys by which tokens are signed, or jwks_url for those at a URL"
+        let purpose = "the JWKS file that verifies tokens, or jwks_url to fetch the keys"
         guard let file = section.required("jwks_file", purpose), let path = file.absolutePath(of: "a JWK Set") else {
             return nil
         }
@@ -145,9 +145,9 @@ extension Route.Tokens {
 }
 
 extension Field {
-    /// Fields that backends get, each with the name of a claim.
+    /// Parses a mapping of backend header names to claim names.
     func claimHeaders() -> [Route.HeaderLine] {
-        named("names of fields, each with a claim", limit: 64).compactMap { entry in
+        named("header names and claims", limit: 64).compactMap { entry in
             if let fault = HeaderDirection.request.fault(of: entry.name) {
                 entry.failName(fault)
                 return nil
@@ -158,9 +158,9 @@ extension Field {
         }
     }
 
-    /// The name of a field that backends get.
+    /// Parses the name of a request header that may be changed.
     fileprivate func requestFieldName() -> String? {
-        guard let name = text(expecting: "the name of a field") else { return nil }
+        guard let name = text(expecting: "a header name") else { return nil }
         if let fault = HeaderDirection.request.fault(of: name) {
             fail(fault)
             return nil
@@ -168,7 +168,7 @@ extension Field {
         return name
     }
 
-    /// A URL, or a part of one, without spaces and a fragment.
+    /// Parses a URL or path without spaces or a fragment.
     fileprivate func address(expecting expected: String, where isWanted: (String) -> Bool) -> String? {
         guard let text = text(expecting: expected) else { return nil }
         guard isWanted(text), !text.hasPrefix("//"), Names.isVisibleASCII(text), !text.contains("#") else {

@@ -1,5 +1,5 @@
 extension ListedBackend {
-    /// What a mapping in a list of backends may have.
+    /// The keys of a backend entry.
     static let keys = ["address", "name"] + Pool.Backend.sharedKeys
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
@@ -18,13 +18,13 @@ extension ListedBackend {
             let endpoint = address.endpoint(for: .connecting)
         else { return nil }
         let isName = if case .host = endpoint { true } else { false }
-        if !isName { section.field("addresses")?.fail("only a host name has several; remove it") }
+        if !isName { section.field("addresses")?.fail("applies only to host names; remove it") }
         shared.name = name ?? address.value.scalar ?? ""
         shared.address = endpoint
         return shared
     }
 
-    /// Reads the keys that a whole list of backends can have, too.
+    /// Parses the keys that can also be set for a whole list.
     mutating func readShared(_ section: Section) {
         weight = section.readOptional("weight") { $0.integer(in: 0...256) }
         maxConnections = section.readOptional("max_connections") {
@@ -61,6 +61,5 @@ extension Pool.Backend {
     /// Keys that a single backend and a whole list of them can have.
     static let sharedKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
 
-    /// Whether it has no host and no port.
     var isUnixSocket: Bool { if case .unix = address { true } else { false } }
 }

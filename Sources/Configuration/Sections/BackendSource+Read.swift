@@ -1,10 +1,10 @@
 import Base
 
 extension Pool {
-    /// Backends a pool may have.
+    /// The maximum number of backends per pool.
     package static let backendLimit = 4_096
 
-    /// Reads `backends`: backends, and lists of them that are elsewhere.
+    /// Parses `backends`, whose entries are backends or external lists.
     mutating func readBackends(_ section: Section, supplied: String?) {
         if let supplied {
             sources = [BackendSource(kind: .supplied(supplied), template: .template)]
@@ -32,7 +32,7 @@ extension Pool {
                 if let other = addresses[identity] {
                     field.fail("\(other) has the same address; remove one, or add their weights")
                 } else if let other = names[backend.name] {
-                    field.fail("\(other) has the same name \(Shown.text(backend.name)); give each a name of its own")
+                    field.fail("\(other) has the same name \(Shown.text(backend.name)); give each a unique name")
                 }
                 addresses[identity] = addresses[identity] ?? field.path
                 names[backend.name] = names[backend.name] ?? field.path
@@ -45,17 +45,17 @@ extension Pool {
     }
 }
 
-/// What an element of `backends` stands for.
+/// An entry of `backends`.
 enum BackendEntry {
-    /// A backend, or all that a host name leads to.
+    /// A backend given by address or host name.
     case backend(Pool.Backend)
-    /// A list that is elsewhere.
+    /// An external list.
     case source(Pool.BackendSource)
 
-    /// Keys that say where a list is.
+    /// The keys that reference an external list.
     private static let sourceKeys = ["srv", "file", "url"]
 
-    /// Reads an element; nil, after a report, when it is unusable.
+    /// Parses an entry; reports an error and returns nil if it is invalid.
     static func read(_ field: Field) -> Self? {
         guard case .mapping = field.value else {
             return ListedBackend.read(field).map { .backend($0.backend(.template)) }
@@ -66,10 +66,10 @@ enum BackendEntry {
         guard isSource(field) else { return ListedBackend.read(section).map { .backend($0.backend(.template)) } }
         let places = (["address"] + sourceKeys).filter { section.field($0) != nil }
         guard places.count == 1 else {
-            field.fail("has \(places.joined(separator: " and ")); make an element of each")
+            field.fail("has \(places.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
-        section.field("name")?.fail("a list brings the names of its backends; remove it")
+        section.field("name")?.fail("a list names its own backends; remove it")
         var defaults = ListedBackend(name: "", address: .unix(""))
         defaults.readShared(section)
         let kind =
@@ -89,7 +89,7 @@ enum BackendEntry {
         guard let written = field.text(expecting: expected) else { return nil }
         let name = written.hasSuffix(".") ? String(written.dropLast()) : written
         guard Names.isDomain(name), ScopedAddress(v4: name) == nil else {
-            field.failExpecting(expected, remedy: name.contains(":") ? "leave the port out, the records say it" : nil)
+            field.failExpecting(expected, remedy: name.contains(":") ? "omit the port; SRV records provide it" : nil)
             return nil
         }
         // The dot at the end makes the name absolute, so that no search domain is appended.

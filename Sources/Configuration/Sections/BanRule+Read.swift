@@ -1,5 +1,5 @@
 extension BanRule {
-    /// Who has a key `ban`.
+    /// The kind of section that contains `ban`.
     enum Owner {
         case listener, route
         /// A listener with `protocol: tcp` or `udp`, which sees no requests.
@@ -31,7 +31,7 @@ extension BanRule {
             for key in counted { key.fail("only listeners with protocol: http see requests; remove it") }
         }
         guard !counted.isEmpty else {
-            for key in countingKeys { section.field(key)?.fail("nothing counts; add counts or paths") }
+            for key in countingKeys { section.field(key)?.fail("the rule counts no offenses; add counts or paths") }
             _ = section.readOptional("key", Pool.HashKey.read)
             if field.names == [] { field.fail("bans nobody; add counts, paths or lists") }
             return rule
@@ -55,7 +55,7 @@ extension BanRule {
         }
         for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {
             guard let path = Route.Path.matched(field) else { continue }
-            if path == "/" { field.fail("is the beginning of all paths; write counts: requests to count them all") }
+            if path == "/" { field.fail("matches all paths; write counts: requests to count them all") }
             paths.append(path)
         }
         count = section.read("count", default: section.field("counts") == nil ? 1 : count) {
@@ -66,7 +66,7 @@ extension BanRule {
         longest = section.read("max", default: max(longest, duration)) { $0.duration(in: Self.durations) }
         if longest < duration { section.field("max")?.fail("is shorter than the first ban; raise it, or lower for") }
         key = section.readOptional("key", Pool.HashKey.read).flatMap { $0 == .clientIP ? nil : $0 }
-        if key == .path { section.field("key")?.fail("would close a path for everybody; use a header or a cookie") }
+        if key == .path { section.field("key")?.fail("would block a path for all clients; use a header or a cookie") }
     }
 }
 
@@ -87,10 +87,10 @@ extension BanList {
         return .url(list)
     }
 
-    /// Bytes of a list at most.
+    /// The maximum size of a blocklist in bytes.
     package static let sizeMax = 64 << 20
 
-    /// Spamhaus wants an hour between two requests.
+    /// Polls hourly by default, which is the minimum interval that Spamhaus allows.
     private static func remote(_ url: String) -> Pool.RemoteList {
         var list = Pool.RemoteList(url: url)
         (list.interval, list.timeout, list.sizeMax) = (.seconds(3_600), .seconds(30), sizeMax)

@@ -10,10 +10,10 @@ extension Certificates {
         certificates.account = section.readOptional("account", Account.read)
         if certificates.authority == Authority.zeroSSL, section.field("account") == nil {
             section.field("authority")?
-                .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, as its pages show them")
+                .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website")
         }
         certificates.dns = section.readOptional("dns", DNS.read)
-        certificates.profile = section.readOptional("profile") { readTitle($0, "a profile of the authority") }
+        certificates.profile = section.readOptional("profile") { readTitle($0, "an ACME profile name") }
         certificates.chain = section.readOptional("chain") { readTitle($0, "a name such as ISRG Root X1") }
         if let challenge = section.field("challenge") {
             if certificates.dns != nil { challenge.fail("challenge and dns exclude each other; remove one") }
@@ -45,11 +45,11 @@ extension Certificates {
 }
 
 extension Certificates.Authority {
-    /// A name, or a mapping with the URL of a directory.
+    /// Parses a well-known server name, or a mapping with an ACME directory URL.
     fileprivate static func read(_ field: Field) -> Self? {
         guard case .mapping = field.value else { return field.choice(of: known.keys.sorted()).flatMap { known[$0] } }
         guard let section = Section(field, keys: ["url", "ca"]),
-            let url = section.required("url", "the authority's directory, such as https://ca.example/acme/directory")
+            let url = section.required("url", "the ACME directory, such as https://ca.example/acme/directory")
         else { return nil }
         let expected = "a URL that begins with https://"
         guard let text = url.text(expecting: expected) else { return nil }
@@ -64,8 +64,8 @@ extension Certificates.Authority {
 extension Certificates.Account {
     fileprivate static func read(_ field: Field) -> Self? {
         guard let section = Section(field, keys: ["key_id", "hmac_file"]),
-            let keyID = section.required("key_id", "the key's name, as the authority shows it")?.text(),
-            let file = section.required("hmac_file", "the file that has the key, as the authority shows it"),
+            let keyID = section.required("key_id", "the EAB key ID issued by the CA")?.text(),
+            let file = section.required("hmac_file", "the file with the EAB key issued by the CA"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
         file.report.expect(file: .accountKey(path), at: file)
@@ -100,7 +100,7 @@ extension Certificates.DNS {
 
     private static func readServer(_ section: Section) -> Means? {
         guard let address = section.field("server")?.nameServer(),
-            let name = section.required("key_name", "the name of the key that the server takes updates by")?.text(),
+            let name = section.required("key_name", "the name of the TSIG key for DNS updates")?.text(),
             let file = section.required("key_file", "the file with that key in base64"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
@@ -110,20 +110,20 @@ extension Certificates.DNS {
 }
 
 extension Listener.TLS {
-    /// Names that a listener may have certificates ordered for.
+    /// The maximum number of ACME names per listener.
     fileprivate static let automaticLimit = 1_000
-    /// Names that one certificate may have, and bytes of all of them.
+    /// The maximum number and total length of the names in one certificate.
     private static let sharedLimit = (names: 100, bytes: 1_500)
 
-    /// Reads the names of `auto`: a list of them, or `true` for those that routes name.
+    /// Parses `auto`: a list of names, or `true` for the routes' hosts.
     ///
-    /// Names that are to have one certificate are a list in that list, and become one text with spaces in between.
+    /// A nested list shares one certificate and becomes one space-separated string.
     static func readAutomatic(_ field: Field, routed: [String], isOpen: Bool) -> [String] {
         if meansRoutes(field) {
             if routed.isEmpty, !isOpen {
                 field.fail("no route of the listener names a host exactly; write {auto: [example.com]}")
             } else if routed.count > automaticLimit {
-                field.fail("routes name \(routed.count) hosts, and \(automaticLimit) are the most")
+                field.fail("routes name \(routed.count) hosts, but the limit is \(automaticLimit)")
             }
             return routed
         }
@@ -134,10 +134,10 @@ extension Listener.TLS {
                 return readName(element).flatMap { seen.insert($0).inserted ? $0 : nil }
             }
             let names = element.list(of: "host names", limit: sharedLimit.names).compactMap(readName)
-            // In an order of their own, since another order in the file is no reason for another certificate.
+            // Sort the names, so that reordering them in the file does not order a new certificate.
             let shared = names.filter { seen.insert($0).inserted }.sorted().joined(separator: " ")
             if shared.utf8.count > sharedLimit.bytes {
-                element.fail("names of one certificate may have \(sharedLimit.bytes) bytes in all; order several")
+                element.fail("a certificate's names may total at most \(sharedLimit.bytes) bytes; split them up")
             }
             return shared.isEmpty ? nil : shared
         }
@@ -149,7 +149,7 @@ extension Listener.TLS {
     private static func readName(_ field: Field) -> String? {
         let expected = "a host name such as www.example.com"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
-        // No authority comes to the other ones.
+        // A CA cannot validate loopback or wildcard addresses.
         if let address = IPAddress(text), !address.isLoopback, !address.isWildcard { return address.text }
         let name = text.hasPrefix("*.") ? String(text.dropFirst(2)) : text
         guard Names.isDomain(name), name.contains("."), ScopedAddress(v4: name) == nil else {
@@ -161,7 +161,7 @@ extension Listener.TLS {
 }
 
 extension Listener {
-    /// Has certificates ordered for the hosts of its routes and for further ones, where the file says so; gives what is wrong with that.
+    /// Sets the ACME names to the static and dynamic routes' hosts, if configured; returns a warning above the limit.
     mutating func certifyRoutes(and added: [Route.Host]) -> String? {
         guard tls?.followsRoutes == true else { return nil }
         let names = (routes.flatMap(\.match.hosts) + added).certifiable
@@ -171,13 +171,12 @@ extension Listener {
             ? "routes name \(names.count) hosts, and certificates are ordered for the first \(limit)" : nil
     }
 
-    /// Whether certificates are ordered for it, if only for hosts that are still to come.
+    /// Whether the listener uses ACME, even if it has no hosts yet.
     fileprivate var ordersCertificates: Bool { tls.map { $0.followsRoutes || !$0.automatic.isEmpty } ?? false }
 
-    /// Whether clients speak HTTP without TLS here.
     fileprivate var isPlainHTTP: Bool { tls == nil && streams == nil && sessions == nil }
 
-    /// The listener, which answers authorities if certificates are ordered and its clients speak HTTP without TLS.
+    /// Returns the listener with HTTP-01 challenges enabled if ACME is used and it serves plaintext HTTP.
     func answeringAuthorities(_ areOrdered: Bool) -> Listener {
         var listener = self
         listener.answersAuthorities = areOrdered && isPlainHTTP
@@ -186,9 +185,9 @@ extension Listener {
 }
 
 extension Certificates {
-    /// The section with the ways of proof that these listeners suggest, unless the file names one.
+    /// Chooses the challenge types that suit the listeners, unless the file sets one.
     ///
-    /// Ports may be mapped on the way, so the other way remains possible where listeners for both are there.
+    /// Ports may be remapped in front of the node, so the other type stays as a fallback if a listener supports it.
     func suited(to listeners: [Listener]) -> Self {
         guard challenges == Challenge.allCases else { return self }
         var certificates = self
@@ -209,7 +208,7 @@ extension Listener {
 }
 
 extension [Route.Host] {
-    /// The exact host names, each once, for which authorities issue certificates.
+    /// The distinct exact host names for which a CA can issue certificates.
     var certifiable: [String] {
         var seen: Set<String> = []
         return compactMap { host in
@@ -222,7 +221,7 @@ extension [Route.Host] {
 }
 
 extension Configuration {
-    /// Reports what keeps listeners from having certificates ordered.
+    /// Reports settings that prevent listeners from ordering certificates.
     static func checkCertificates(
         _ section: Section,
         _ certificates: Certificates?,
@@ -232,7 +231,7 @@ extension Configuration {
         let automatic = listeners.filter(\.listener.ordersCertificates)
         guard let first = automatic.first else {
             if !section.awaitsRollout {
-                section.field("certificates")?.warn("no listener has tls: auto, so that none are ordered")
+                section.field("certificates")?.warn("no listener has tls: auto, so no certificates are ordered")
             }
             return
         }
@@ -244,18 +243,18 @@ extension Configuration {
         let names = together.flatMap { $0.split(separator: " ").map(String.init) }
         let wildcard = names.first { $0.hasPrefix("*.") }
         if let wildcard, certificates?.dns == nil {
-            field.fail("\(Shown.text(wildcard)) can only be proved by DNS; add dns to the section certificates")
+            field.fail("\(Shown.text(wildcard)) requires the DNS challenge; add dns to the section certificates")
         }
         if let address = names.first(where: { IPAddress($0) != nil }), certificates?.dns != nil {
-            field.fail("\(Shown.text(address)) cannot be proved by DNS; remove it, or dns from certificates")
+            field.fail("\(Shown.text(address)) cannot use the DNS challenge; remove it, or dns from certificates")
         }
         if !listeners.contains(where: \.listener.isPlainHTTP), certificates?.challenges == [.http] {
             field.warn(
-                "authorities ask on port 80, where no listener without tls answers; add one, or remove challenge"
+                "http-01 needs a listener without tls on port 80; add one, or remove challenge"
             )
         }
         if case .insecure? = cluster?.security {
-            field.warn("an insecure cluster hands out no private keys, so each node orders by itself; use a key_file")
+            field.warn("an insecure cluster shares no private keys, so each node orders separately; use a key_file")
         }
     }
 }

@@ -1,6 +1,6 @@
 import Base
 
-/// Finds pools with a backend that is a listener whose own routes lead to the pool: its requests would go round in a loop.
+/// Detects proxy loops: a listener that routes to a pool with that listener as a backend.
 struct Circles {
     private let pools: [Pool]
     private let section: Section
@@ -21,7 +21,7 @@ struct Circles {
             for (index, backend) in pools[pool].backends.enumerated() where backend.address.leads(to: address) {
                 field(of: index, in: pools[pool])?
                     .warn(
-                        "is listeners.\(listener.name) itself, whose requests would come back for ever; "
+                        "is listeners.\(listener.name) itself, so requests would loop forever; "
                             + "give the address of a server behind this node"
                     )
             }
@@ -62,7 +62,7 @@ extension Route {
         switch target {
         case .pool(let pool): [pool]
         case .split(let shares, _): shares.filter { $0.weight > 0 }.compactMap(\.pool)
-        // What a map names is known for each request only; whoever sends one round is turned back then.
+        // Map targets are known only per request, so their loops are detected at run time.
         case .named, .redirect, .respond: []
         }
     }

@@ -28,7 +28,7 @@ extension Listener {
     /// Reads the limits on each client of a listener with `protocol: tcp` or `udp`: on `connections` or `sessions`.
     mutating func readClientLimits(_ section: Section, of unit: String) {
         rateLimit = section.readOptional("rate_limit") { field in
-            // Of a client that has said nothing yet only the address is known.
+            // Only the address is known before a client sends anything.
             RateLimit.read(field, of: unit) { $0.choice(of: ["client_ip"]).map { _ in .clientIP } }
         }
         clientLimit = section.readOptional("client_limit") { ClientLimit.read($0, of: unit) }

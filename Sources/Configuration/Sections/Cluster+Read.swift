@@ -1,9 +1,9 @@
 import Base
 
 extension Configuration.Cluster {
-    /// Members to ask first; a few are enough to find all.
+    /// The maximum number of seeds; a few are enough to find all members.
     private static let joinLimit = 64
-    /// Below, packets cost more than they tell; above, counts are older than most exchanges last.
+    /// Shorter intervals waste packets; with longer ones, counts outlive most exchanges.
     private static let intervalRange = Duration.milliseconds(20)...Duration.seconds(1)
 
     static func read(_ field: Field) -> Self? {
@@ -29,7 +29,7 @@ extension Configuration.Cluster {
         guard case .ip(let text, _) = endpoint, let literal = ScopedAddress(text), !literal.address.isWildcard
         else {
             field.fail(
-                "\(field.value.shown) is no address that others can reach; write the one they see, or leave it out"
+                "\(field.value.shown) is not reachable by other members; use the address they see, or omit it"
             )
             return nil
         }
@@ -49,7 +49,7 @@ extension Configuration.Cluster {
         }
     }
 
-    /// Reads either a key file or the explicit `insecure: true`; nil, after a report, unless there is exactly one of them.
+    /// Parses `key_file` or `insecure: true`, and reports an error unless exactly one is set.
     private static func readSecurity(_ section: Section) -> Security? {
         let wish = section.field("insecure")
         let isInsecure = wish.map { $0.boolean() } ?? false

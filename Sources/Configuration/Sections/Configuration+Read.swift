@@ -1,15 +1,15 @@
 extension Configuration {
-    /// Listeners a node may have.
+    /// The maximum number of listeners.
     private static let listenerLimit = 256
-    /// Pools a node may have.
+    /// The maximum number of pools in the file.
     static let poolLimit = 4_096
-    /// Those of a file's root; included files are part of the tree when it is read.
+    /// The top-level keys; includes are already merged when the tree is parsed.
     private static let sections = [
         "node", "cluster", "listeners", "pools", "health", "admin", "metrics", "drain", "log", "resolver",
         "certificates", "traces", "maps", "docker", "kubernetes", "rollout", "include",
     ]
 
-    /// Reads the whole file; nil when its root is no mapping.
+    /// Parses the whole file; nil if its root is not a mapping.
     static func read(_ root: Field) -> Configuration? {
         guard let section = Section(root, keys: sections) else { return nil }
         root.report.maps = section.field("maps")?.names ?? []
@@ -84,7 +84,7 @@ extension Configuration {
         (section.field("pools")?.named("pools", limit: poolLimit) ?? []).map { Pool.read($0) }
     }
 
-    /// Reports that pools are missing, unless no listener leads to any.
+    /// Reports a missing `pools` section, unless no listener needs one.
     private static func expectPools(_ section: Section, for listeners: [Listener]) {
         if listeners.isEmpty, section.awaitsRollout { return }
         let open = section.field.report.openListeners
@@ -105,20 +105,20 @@ extension Configuration {
     private static func readMetrics(_ section: Section) -> (endpoint: Endpoint, field: Field)? {
         guard let field = section.field("metrics"), !field.isOff,
             let address = Section(field, keys: ["address"])?
-                .required("address", "where Prometheus asks for /metrics, such as 0.0.0.0:9903")
+                .required("address", "where Prometheus scrapes /metrics, such as 0.0.0.0:9903")
         else { return nil }
         return address.endpoint(for: .listening).map { ($0, address) }
     }
 }
 
 extension Section {
-    /// Whether the file is read alone, though a shared part may add to it.
+    /// Whether rollouts are enabled but no shared fragment is loaded yet.
     var awaitsRollout: Bool { field.report.shared == nil && field("rollout")?.isOff == false }
 }
 
 extension Configuration.Health {
     fileprivate static func read(_ field: Field) -> Self? {
-        let purpose = "where the layer 4 front probes this node, such as 0.0.0.0:9902"
+        let purpose = "where the layer 4 load balancer probes this node, such as 0.0.0.0:9902"
         guard let place = Section(field, keys: ["socket", "address"])?.listeningPlace(purpose),
             place.socket != nil || place.address != nil
         else { return nil }
@@ -127,7 +127,7 @@ extension Configuration.Health {
 }
 
 extension Listener {
-    /// Whether it has only files, redirects and fixed answers, so that it needs no pool.
+    /// Whether the listener serves only files, redirects and direct responses.
     fileprivate var answersItself: Bool {
         guard self.streams == nil, self.sessions == nil, !self.routes.isEmpty else { return false }
         return self.routes.allSatisfy { route in

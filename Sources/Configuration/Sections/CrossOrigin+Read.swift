@@ -7,7 +7,7 @@ extension Route.CrossOrigin {
         func names(_ key: String, _ what: String) -> [String] {
             section.field(key)?.list(of: what, limit: listLimit).compactMap { $0.fieldToken() } ?? []
         }
-        let purpose = "whose pages may, such as https://app.example.com, or \"*\" for everybody's"
+        let purpose = "the allowed origins, such as https://app.example.com, or \"*\" for all"
         let list = section.required("origins", purpose)?.list(of: "origins", limit: listLimit) ?? []
         let isOpen = list.contains { $0.value.scalar == "*" }
         if isOpen, list.count > 1 {
@@ -16,8 +16,8 @@ extension Route.CrossOrigin {
         let cors = Self(
             origins: isOpen ? nil : list.compactMap(readOrigin),
             methods: names("methods", "methods"),
-            headers: names("headers", "names of fields"),
-            exposedHeaders: names("expose_headers", "names of fields"),
+            headers: names("headers", "header names"),
+            exposedHeaders: names("expose_headers", "header names"),
             allowsCredentials: section.read("credentials", default: false) { $0.boolean() },
             maxAge: section.readOptional("max_age") { field in
                 guard let age = field.duration(in: .zero ... .seconds(7 * 86_400)) else { return nil }
@@ -30,13 +30,13 @@ extension Route.CrossOrigin {
         )
         if isOpen, cors.allowsCredentials {
             section.field("credentials")?.fail(
-                "would let every page on the web act as its visitors; name the origins that may, or leave it out"
+                "would let any website send requests with its visitors' credentials; list the origins, or omit it"
             )
         }
         return cors
     }
 
-    /// An origin, in which a `*` stands for the beginning of the host, or for the port.
+    /// Parses an origin, in which `*` may replace the start of the host or the port.
     private static func readOrigin(_ field: Field) -> String? {
         let expected = "an origin such as https://app.example.com, https://*.example.com or http://localhost:*"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
@@ -52,7 +52,7 @@ extension Route.CrossOrigin {
         }
         let rest = host.hasPrefix("*.") ? host.dropFirst(2) : host.hasSuffix(":*") ? host.dropLast(2) : host
         guard !rest.isEmpty, !rest.contains("*") else {
-            field.failExpecting(expected, remedy: "a * may stand before the first dot of the host, or for the port")
+            field.failExpecting(expected, remedy: "* is allowed only as the first label of the host, or as the port")
             return nil
         }
         return text
@@ -60,7 +60,7 @@ extension Route.CrossOrigin {
 }
 
 extension Field {
-    /// The name of a method or a field.
+    /// Parses a method or header name.
     fileprivate func fieldToken() -> String? {
         guard let text = text(expecting: "a name") else { return nil }
         guard Names.isToken(text), !text.contains("*") else {

@@ -1,6 +1,6 @@
 /// Finds files that one route protects by their path and another route serves under an alias, through `index` or `try`.
 enum FileAliases {
-    /// Warns at each route that serves such a file; `field`: The listener's.
+    /// Warns at each route that serves such a file; `field` is the listener's entry.
     static func check(_ listener: Listener, _ field: Field) {
         let routes = listener.routes
         guard routes.contains(where: { $0.files != nil }),

@@ -2,7 +2,7 @@
 
 extension Pool.HashKey {
     static func read(_ field: Field) -> Self? {
-        let expected = #"client_ip, path, {header: NAME}, {cookie: NAME} or a text such as "${client_ip} ${host}""#
+        let expected = #"client_ip, path, {header: NAME}, {cookie: NAME} or a template such as "${client_ip} ${host}""#
         switch field.value {
         case .plain("client_ip"), .quoted("client_ip"): return .clientIP
         case .plain("path"), .quoted("path"): return .path
@@ -43,6 +43,6 @@ extension RateLimit {
             }
         }
         guard isOptional else { return }
-        field.warn("clients that send none of this are not limited; add ${client_ip}, or a text behind | in ${}")
+        field.warn("clients that omit these values are not limited; add ${client_ip}, or a default after | in ${}")
     }
 }

@@ -6,49 +6,47 @@ extension Route.HeaderChanges {
         var changes = Self()
         changes.set = section.read("set", default: []) { $0.headerLines(for: direction) }
         changes.add = section.read("add", default: []) { $0.headerLines(for: direction) }
-        let list = section.field("remove")?.list(of: "names of fields", limit: nameLimit) ?? []
+        let list = section.field("remove")?.list(of: "header names", limit: nameLimit) ?? []
         let written = Set((changes.set + changes.add).map { $0.name.lowercased() })
         changes.remove = list.compactMap { field in
-            guard let name = field.text(expecting: "the name of a field") else { return nil }
+            guard let name = field.text(expecting: "a header name") else { return nil }
             if let fault = direction.fault(of: name) {
                 field.fail(fault)
                 return nil
             }
             if name == "*", case .response = direction {
-                field.fail("stands for all fields in request_headers alone; name those that answers shall not have")
+                field.fail("is a wildcard only in request_headers; list the response headers to remove")
             }
             if written.contains(name.lowercased()) {
-                field.fail("is set or added as well; fields under set replace what is there, so leave it out here")
+                field.fail("is set or added as well; set already replaces existing headers, so omit it here")
             }
             return name.lowercased()
         }
         if changes.isEmpty, section.field("set") == nil, section.field("add") == nil, section.field("remove") == nil {
-            field.fail("changes nothing; give it set, add or remove, or take it away")
+            field.fail("changes nothing; give it set, add or remove, or delete it")
         }
         return changes
     }
 }
 
-/// Whose header fields are changed, which decides which of them may be.
+/// The kind of message whose headers are configured, which determines the reserved names.
 enum HeaderDirection {
     case request
     case response
-    /// The fields of a fixed answer.
     case answer
-    /// Those of a health check's request.
     case check
-    /// Those of a request that brings spans to a collector.
+    /// A request that sends spans to a collector.
     case export
-    /// Those of a request for a list of backends.
+    /// A request for a remote list.
     case fetch
 
-    /// Fields of one connection, and those that frame a message: what they say has to be true of the node's connection.
+    /// Hop-by-hop and framing headers, which must describe the node's own connection.
     private static let reserved: Set<String> = [
         "connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade",
     ]
 
-    /// What is wrong with a field's name, and what to do; nil when it may be changed.
+    /// The error message for an invalid or reserved header name; nil if it may be changed.
     func fault(of name: String) -> String? {
         guard Names.isToken(name) else {
             return "\(Shown.text(name)) is not a valid header name; use letters, digits and -"
@@ -56,26 +54,26 @@ enum HeaderDirection {
         let lower = name.lowercased()
         switch (self, lower) {
         case (_, _) where Self.reserved.contains(lower):
-            return "\(lower) belongs to the connection, not to the message, and is the node's to write; leave it out"
+            return "\(lower) is a hop-by-hop or framing header and is set by Apus; leave it out"
         case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
-        case (.request, "expect"), (.check, "expect"): return "expect is between client and backend; leave it out"
-        case (.check, "host"): return "host has a key of its own, beside headers"
+        case (.request, "expect"), (.check, "expect"): return "expect cannot be changed; leave it out"
+        case (.check, "host"): return "host cannot be set in headers; use the host key"
         case (.export, "host"), (.export, "content-type"), (.fetch, "host"), (.fetch, "accept-encoding"),
             (.fetch, "range"), (.fetch, "if-none-match"), (.fetch, "if-modified-since"):
-            return "\(lower) is the node's to write; leave it out"
-        case (.answer, "date"): return "date is the node's to write; leave it out"
+            return "\(lower) is set by Apus; leave it out"
+        case (.answer, "date"): return "date is set by Apus; leave it out"
         default: return nil
         }
     }
 }
 
 extension Field {
-    /// Bytes of a field's value.
+    /// The maximum length of a header value in bytes.
     private static let valueLimit = 4_096
     private static let valuesLimit = 16
     private static let linesLimit = 128
 
-    /// A mapping of names of header fields to a value or a list of values.
+    /// Parses a mapping of header names to one or more values.
     func headerLines(for direction: HeaderDirection) -> [Route.HeaderLine]? {
         var seen: Set<String> = []
         let lines = named("header names and values", limit: Route.HeaderChanges.nameLimit).flatMap { entry in
@@ -92,21 +90,21 @@ extension Field {
             }
         }
         guard lines.count <= Self.linesLimit else {
-            fail("must be at most \(Self.linesLimit) values in all, got \(lines.count); clients take no more fields")
+            fail("must be at most \(Self.linesLimit) values in all, got \(lines.count); clients accept no more headers")
             return nil
         }
         return lines
     }
 
-    /// A value that no reader can take for more than one line.
+    /// Parses a header value, rejecting anything that could inject another line.
     private func headerValue() -> String? {
         guard let text = hiddenText(expecting: "a value") else { return nil }
         guard text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
-            fail("a header value is visible ASCII, without line breaks and control characters; encode what is not")
+            fail("a header value must be visible ASCII, without line breaks or control characters; encode the rest")
             return nil
         }
         guard !text.hasPrefix(" "), !text.hasSuffix(" ") else {
-            fail("spaces around a header value do not arrive; remove them")
+            fail("spaces around a header value are stripped in transit; remove them")
             return nil
         }
         guard text.utf8.count <= Self.valueLimit else {
@@ -127,24 +125,24 @@ extension Field {
         }
         guard let host = Route.Host.read(self) else { return nil }
         guard case .exact(let name) = host else {
-            failExpecting(expected, remedy: "a pattern is no host")
+            failExpecting(expected, remedy: "wildcards are not allowed")
             return nil
         }
         return name
     }
 
-    /// A host that is known only when a request comes; the request is refused if the result is no valid host.
+    /// Parses a host template; a request is rejected if it expands to an invalid host.
     private func hostTemplate(_ text: String) -> String? {
         let template = Template(text)
         guard template.hasValues else { return nil }
         let isHost = template.parts.allSatisfy { part in
             if case .text(let text) = part { Names.isVisibleASCII(text) && !text.contains("/") } else { true }
         }
-        if !isHost { fail("a host has letters, digits, - and . besides names in ${}; leave scheme and path out") }
+        if !isHost { fail("a host has letters, digits, - and . besides variables; leave scheme and path out") }
         return text
     }
 
-    /// A host as a Host field holds it: with a port if it has one.
+    /// Parses a Host header value, with an optional port.
     func hostAndPort() -> String? {
         let expected = "a host such as app.internal or app.internal:8080"
         guard let text = text(expecting: expected) else { return nil }

@@ -1,12 +1,12 @@
-// What checks of type tcp and udp say and expect.
+// The `send` and `expect` payloads of TCP and UDP checks.
 
 extension HealthCheck {
-    /// Bytes of `send` and of `expect`: what passes every network in one piece.
+    /// The allowed size of `send` and `expect`, which avoids IP fragmentation.
     private static let bytesRange = 1...1_024
 
-    /// Reads what is sent, and what has to come back.
+    /// Parses `send` and `expect` for a UDP check.
     static func readUDP(_ section: Section) -> Kind {
-        let send = section.required("send", "what to ask a backend").flatMap(readBytes)
+        let send = section.required("send", "the datagram to send").flatMap(readBytes)
         return .udp(send: send ?? [], expect: section.readOptional("expect", readBytes) ?? [])
     }
 
@@ -14,10 +14,10 @@ extension HealthCheck {
     static func refuseBytes(_ section: Section, key: String, types: String) {
         guard let field = section.field(key) else { return }
         _ = readBytes(field)
-        field.fail("only checks of type \(types) have it; remove it or add the type")
+        field.fail("applies only to checks of type \(types); remove it or add the type")
     }
 
-    /// Text, or `{hex: DIGITS}` for bytes that are none.
+    /// Parses text, or `{hex: DIGITS}` for binary data.
     static func readBytes(_ field: Field) -> [UInt8]? {
         let bytes: [UInt8]?
         if case .mapping = field.value {

@@ -16,12 +16,12 @@ extension HealthCheck {
         default: check.kind = .http(readRequest(section))
         }
         for key in httpKeys where type != "http" {
-            section.field(key)?.fail("only checks of type http have it; remove it or the type")
+            section.field(key)?.fail("applies only to checks of type http; remove it or the type")
         }
         if type == "http" || type == "grpc" { refuseBytes(section, key: "send", types: "tcp and udp") }
         if type == "grpc" { refuseBytes(section, key: "expect", types: "http, tcp and udp") }
         if type != "grpc" {
-            section.field("service")?.fail("only checks of type grpc have it; remove it or add type: grpc")
+            section.field("service")?.fail("applies only to checks of type grpc; remove it or add type: grpc")
         }
         check.port = section.readOptional("port") { $0.integer(in: 1...65_535) }
         check.interval = section.read("interval", default: check.interval) { $0.duration(in: .timeouts) }
@@ -35,7 +35,7 @@ extension HealthCheck {
         return check
     }
 
-    /// The name of a service of gRPC.
+    /// Parses a gRPC service name.
     private static func readService(_ field: Field) -> String? {
         let expected = "a service such as shop.Orders"
         guard let service = field.text(expecting: expected) else { return nil }
@@ -51,7 +51,7 @@ extension HealthCheck {
         let send = section.readOptional("send", readBytes)
         guard let expect = section.readOptional("expect", readBytes) else {
             if let field = section.field("send"), section.field("expect") == nil {
-                field.fail("needs expect: what a healthy backend answers")
+                field.fail("needs expect: the response of a healthy backend")
             }
             return .tcp
         }

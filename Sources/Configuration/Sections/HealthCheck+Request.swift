@@ -1,11 +1,10 @@
 import Base
 
-// What checks of type http ask and expect.
+// The request and expected response of HTTP checks.
 
 extension HealthCheck {
     static let statusRange = 100...599
 
-    /// Reads what is asked, and what has to come back.
     static func readRequest(_ section: Section) -> Request {
         var request = Request()
         request.method = section.read("method", default: request.method, readMethod)
@@ -17,7 +16,7 @@ extension HealthCheck {
         }
         request.expected = section.readOptional("expect", readContent)
         if request.method == "HEAD" {
-            section.field("expect")?.fail("an answer to HEAD has no body; remove it or the method")
+            section.field("expect")?.fail("a response to HEAD has no body; remove it or the method")
         }
         return request
     }
@@ -30,7 +29,7 @@ extension HealthCheck {
             return nil
         }
         guard method == method.uppercased() else {
-            field.failExpecting(expected, remedy: "methods are in capitals: \(method.uppercased())")
+            field.failExpecting(expected, remedy: "methods are uppercase: \(method.uppercased())")
             return nil
         }
         return method
@@ -58,7 +57,7 @@ extension HealthCheck {
         return path
     }
 
-    /// The value of a `Host` field: a host, or a host and a port.
+    /// Parses a Host header value, with an optional port.
     private static func readHost(_ field: Field) -> String? {
         let expected = "a host such as app.example or app.example:8000"
         guard let host = field.text(expecting: expected) else { return nil }

@@ -1,4 +1,4 @@
-/// Finds conditions of routes on who the client is, which is known only when its route has been found.
+/// Finds route conditions on identity headers, which are set only after routing.
 struct IdentityConditions {
     private let maps: [String: ValueMap]
 
@@ -6,12 +6,12 @@ struct IdentityConditions {
         self.maps = Dictionary(maps.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
     }
 
-    /// Warns of each condition that all requests meet alike; `field`: The listener's.
+    /// Warns of each condition with the same result for all requests; `field` is the listener's entry.
     func check(_ listener: Listener, _ field: Field) {
         let hidden = Set(listener.routes.hiddenHeaders)
         guard !hidden.isEmpty, let list = field.entry("routes") else { return }
         let fields = list.list(of: "routes", limit: .max)
-        // Where a route is wrong, that is told first.
+        // Skip the check if a route is invalid, which has been reported.
         guard fields.count == listener.routes.count else { return }
         for (route, field) in zip(listener.routes, fields) {
             guard let match = field.entry("match") else { continue }
@@ -23,7 +23,7 @@ struct IdentityConditions {
             for condition in route.match.maps where maps[condition.name]?.looksOnly(at: hidden) == true {
                 match.entry("maps")?.entry(condition.name)?
                     .warn(
-                        "the map looks up who the client is, which is not known before the route is: all requests get the "
+                        "the map looks up the client's identity, which is unknown before routing: all requests get the "
                             + "same value here; " + Self.remedy(map: condition.name)
                     )
             }
@@ -32,17 +32,17 @@ struct IdentityConditions {
 
     private static func words(for condition: Route.NamedValue) -> String {
         let effect = if case .present(false) = condition.value { "matches every request" } else { "never matches" }
-        return "\(effect), since \(condition.name) says who got in, which is not known before the route is; "
+        return "\(effect), since \(condition.name) is an identity header, which is only set after routing; "
             + remedy(map: "NAME")
     }
 
     private static func remedy(map: String) -> String {
-        "let the route choose the pool by it: pool: \"${map:\(map)}\""
+        "choose the pool with a map instead: pool: \"${map:\(map)}\""
     }
 }
 
 extension ValueMap {
-    /// Whether its key has nothing of a request but these header fields.
+    /// Whether the map's key uses no request values except these headers.
     fileprivate func looksOnly(at names: Set<String>) -> Bool {
         Template(key).parts.allSatisfy { part in
             switch part {

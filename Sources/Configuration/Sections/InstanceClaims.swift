@@ -1,21 +1,19 @@
-/// Finds ports that two instances of one host would share.
+/// Detects port conflicts between the instances on one host.
 ///
-/// With each instance the ports of the cluster, the admin API and the metrics move up by one; all others stay.
+/// The cluster, admin and metrics ports increase by one per instance; all others are fixed.
 struct InstanceClaims {
     private struct Claim {
         var key: String
         var endpoint: Endpoint
-        /// Where it is written; nil for the default.
+        /// The configured value; nil for a default address.
         var field: Field?
-        /// Whether the port moves up with each instance.
+        /// Whether the port increases with the instance number.
         var isMoving = false
-        /// Whether the instances can have it together: a socket that systemd holds, and UDP.
+        /// Whether instances can share the port, as with systemd sockets and UDP.
         var isShared = false
-        /// Whether systemd listens there, and passes the socket on.
         var isPassed = false
-        /// Whether it is taken for UDP alone.
+        /// Whether only UDP is bound.
         var isUDP = false
-        /// Whether it is taken for both.
         var isBoth = false
 
         func meets(_ other: Self) -> Bool {
@@ -67,7 +65,7 @@ struct InstanceClaims {
         }
     }
 
-    /// Reports each address that one instance would take from another.
+    /// Reports each address that two instances would both bind.
     func check() {
         for claim in self.claims {
             if claim.isMoving { self.checkMoving(claim) } else { self.checkFixed(claim) }
@@ -75,7 +73,7 @@ struct InstanceClaims {
         }
     }
 
-    /// Reports what keeps an instance from listening at its address, such as another program.
+    /// Reports an address that cannot be bound, for example because another program uses it.
     private func checkFree(_ claim: Claim) {
         guard case .ip(let host, let first) = claim.endpoint, first > 0 else { return }
         let uses: [SharedHost.AddressUse] =
@@ -108,8 +106,8 @@ struct InstanceClaims {
                 instance <= self.host.instances
             else { continue }
             self.tell(
-                "instance \(instance) would have port \(port) for \(claim.key), which \(rival.key) takes; leave "
-                    + "\(self.host.instances) ports free from the first one of \(claim.key) on",
+                "instance \(instance) would have port \(port) for \(claim.key), which \(rival.key) uses; leave "
+                    + "\(self.host.instances) consecutive ports free for \(claim.key)",
                 at: claim.field ?? rival.field
             )
         }
@@ -129,7 +127,7 @@ struct InstanceClaims {
         isBoth: Bool = false,
         of field: Field
     ) {
-        // In place of a socket that this host does not have the address is used.
+        // Fall back to the address if this host lacks the socket.
         let held = socket.flatMap { self.host.isFound && self.host.sockets[$0] == nil ? nil : $0 }
         guard let socket = held ?? (isUDP ? nil : self.host.socket(at: address)) else {
             guard let address, let written = AddressClaims.written("address", of: field) else { return }

@@ -1,44 +1,44 @@
-// Texts with values of the request by which something is looked up, hashed or counted.
+// Templates used as lookup, hash or rate limit keys.
 
 extension Field {
-    /// Values in one text: each may repeat a long text of the request.
+    /// The maximum number of variables per template, since each may expand to a long request value.
     private static let templateValueLimit = 64
 
-    /// Checks a text with names in `${}`, each of which has to be one that a key can have.
+    /// Validates a template whose variables must all be usable in a key.
     func keyTemplate(_ text: String) -> String? {
         let template = Template(text)
         checkNames(in: template)
         for case .value(let value, _) in template.parts {
             switch value {
-            case .group(let group): fail("${\(group)} has a value only in what a route changes; remove it")
-            case .requestID: fail("${request_id} is another one for each request; remove it")
+            case .group(let group): fail("${\(group)} is available only in route actions; remove it")
+            case .requestID: fail("${request_id} differs for each request; remove it")
             default: break
             }
         }
         return template.hasValues ? text : nil
     }
 
-    /// Reports names that stand for nothing, and too many of them.
+    /// Reports unknown variables, and too many variables.
     func checkNames(in template: Template) {
         for name in template.unknownNames {
             let hint = report.hint(for: name, among: Template.names.map(\.name), otherwise: Template.nameRule)
-            fail("\(Shown.text("${\(name)}")) is no name\(hint)")
+            fail("\(Shown.text("${\(name)}")) is not a known variable\(hint)")
         }
         checkMaps(in: template)
         let count = template.parts.count { if case .text = $0 { false } else { true } }
         if count > Self.templateValueLimit {
-            fail("must have at most \(Self.templateValueLimit) names in ${}, got \(count)")
+            fail("must have at most \(Self.templateValueLimit) variables, got \(count)")
         }
     }
 
-    /// Reports maps that a text names and that the configuration does not have.
+    /// Reports references to undefined maps.
     func checkMaps(in template: Template) {
         for name in template.maps where !report.maps.contains(name) {
             fail(noMap(name))
         }
     }
 
-    /// What to write for the name of a value without `${}`, and for a variable of another proxy.
+    /// Suggests a fix for a variable written without `${}` or in another proxy's syntax.
     func remedyForName(_ text: String) -> String? {
         if Template("${\(text)}").hasValues { return #"write "${\#(text)}""# }
         let foreign = ForeignVariables.found(in: text, hasGroups: false).first
@@ -47,7 +47,7 @@ extension Field {
 }
 
 extension Field {
-    /// Reports keys of a mapping that are no names of maps.
+    /// Reports mapping keys that are not defined maps.
     func checkMapNames() {
         guard case .mapping(let entries) = value else { return }
         for entry in entries where !report.maps.contains(entry.key) {

@@ -1,12 +1,12 @@
 extension ListedBackend {
-    /// Reads a file that is a list of backends: each as in `backends`, or groups of them as Prometheus' `file_sd` has them.
+    /// Parses a backend list file, with entries as in `backends` or groups as in Prometheus `file_sd`.
     ///
     /// - Parameters:
     ///   - bytes: The file, in YAML or JSON.
-    ///   - file: Its path, for errors.
-    ///   - sizeMax: Bytes that it may have.
-    /// - Returns: The backends in the file's order; none for `[]`.
-    /// - Throws: Everything that is wrong with the file.
+    ///   - file: Its path, for error messages.
+    ///   - maxSize: The maximum size in bytes.
+    /// - Returns: The backends in file order; none for `[]`.
+    /// - Throws: All errors in the file.
     package static func list(
         bytes: [UInt8],
         file: String,
@@ -24,7 +24,7 @@ extension ListedBackend {
 
     private static func tree(of bytes: [UInt8], sizeMax: Int, source: Int, report: FaultReport) -> Tree? {
         guard bytes.count <= sizeMax else {
-            report.add("must be at most \(sizeMax >> 20) MiB; make several lists of it")
+            report.add("must be at most \(sizeMax >> 20) MiB; split it into several lists")
             return nil
         }
         do throws(SourceText.Problem) {

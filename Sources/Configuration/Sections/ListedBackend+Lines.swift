@@ -1,9 +1,9 @@
 extension ListedBackend {
-    /// Reads a file that has nothing but lines such as `- 10.0.1.10:8000`, as programs write thousands of them again and again.
+    /// The fast path for generated files with only lines such as `- 10.0.1.10:8000`.
     ///
-    /// This takes a twentieth of the time of reading YAML, and gives the same result.
+    /// It gives the same result as the YAML parser, twenty times faster.
     ///
-    /// - Returns: The backends; nil for any other file, whatever it may be.
+    /// - Returns: The backends; nil for a file in any other form.
     static func lines(of bytes: [UInt8]) -> [Self]? {
         var list: [Self] = []
         for line in bytes.split(separator: UInt8(ascii: "\n")) {

@@ -1,5 +1,5 @@
 extension ListedBackend {
-    /// The text of a list, which ``list(bytes:file:sizeMax:)`` makes the same list of.
+    /// Serializes a list so that ``list(bytes:file:maxSize:)`` parses it back unchanged.
     package static func text(of list: [Self]) -> [UInt8] {
         var text = ""
         for backend in list {
@@ -14,7 +14,7 @@ extension ListedBackend {
         return Array(text.utf8)
     }
 
-    /// A text in double quotes; it has no control characters.
+    /// Double-quotes a string that has no control characters.
     private static func quoted(_ text: String) -> String {
         "\"\(text.replacing("\\", with: "\\\\").replacing("\"", with: "\\\""))\""
     }

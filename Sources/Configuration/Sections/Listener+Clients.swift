@@ -1,5 +1,5 @@
 extension Listener {
-    /// The keys that say which peers are believed about clients, and what the node tells of itself.
+    /// The keys for trusted proxies and the Via header.
     static let clientKeys = ["accept_proxy", "trusted_proxies", "trusted_fields", "via"]
 
     mutating func readClients(_ section: Section) {
@@ -8,10 +8,10 @@ extension Listener {
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
         guard let fields = section.field("trusted_fields") else { return }
         let names = TrustedField.allCases.map(\.rawValue)
-        trustedFields = fields.list(of: "names of fields", limit: names.count)
+        trustedFields = fields.list(of: "header names", limit: names.count)
             .compactMap { $0.choice(of: names).flatMap(TrustedField.init) }
         if trustedProxies.isEmpty {
-            fields.fail("has no effect without trusted_proxies, since nobody else's fields are believed; add them")
+            fields.fail("has no effect without trusted_proxies, since only their headers are trusted; add them")
         }
     }
 }

@@ -1,16 +1,16 @@
 // Listeners with `protocol: udp`.
 
 extension Listener {
-    /// Routes a listener may have: each new client is compared with them one by one.
+    /// The maximum number of routes, since each new client is matched against them linearly.
     private static let datagramRouteLimit = 256
 
-    /// Reads what is left of an entry of `listeners` that has `protocol: udp`; nil when it has no usable address.
+    /// Parses a listener with `protocol: udp`; nil if it has no usable address.
     static func readDatagrams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let none =
             ["limits", "tls", "http2", "http3", "upgrades", "traces", "max_connections", "max_requests"] + clientKeys
             + Answers.keys + AccessKeys.names
         for key in none {
-            section.field(key)?.fail("listeners with protocol: udp have none; remove it")
+            section.field(key)?.fail("is not supported with protocol: udp; remove it")
         }
         let sessions = section.read("sessions", default: .defaults, Sessions.read)
         let timeouts = section.read("timeouts", default: .defaults, Timeouts.readDatagrams)
@@ -21,8 +21,8 @@ extension Listener {
         }
         if socket != nil, sessions.responses == nil {
             section.field("socket")?.fail(
-                "is shared by all instances, which would each get a part of what a client says; "
-                    + "give sessions.responses where each datagram stands for itself, or use an address alone"
+                "is shared by all instances, which would each get some of a client's datagrams; "
+                    + "set sessions.responses if datagrams are independent, or use only an address"
             )
         }
         guard socket != nil || endpoint != nil else { return nil }
@@ -40,7 +40,7 @@ extension Listener {
         return listener
     }
 
-    /// Routes by the client's address, which is all that is known of one; `pool` is a route for all.
+    /// Parses routes, which can match only the client address; `pool` is a catch-all route.
     private static func readDatagramRoutes(_ section: Section, pools: PoolNames) -> [Route] {
         guard let list = section.field("routes") else {
             let pool = section.required("pool", "where the datagrams go, unless there are routes")
@@ -53,7 +53,7 @@ extension Listener {
                 field.fail("never matches, because \(catchAll) matches every client; move that route to the end")
             }
             guard let route = Section(field, keys: ["match", "pool"]),
-                let pool = route.required("pool", "where the route leads").flatMap({ readPool($0, pools: pools) })
+                let pool = route.required("pool", "the route's target").flatMap({ readPool($0, pools: pools) })
             else { return nil }
             var match = Route.Match()
             if let conditions = route.field("match") {
@@ -64,7 +64,7 @@ extension Listener {
         }
     }
 
-    /// Index of the pool that a field names, if datagrams can go there.
+    /// Returns the index of the named pool, and reports settings that UDP does not support.
     private static func readPool(_ field: Field, pools: PoolNames) -> Int? {
         guard let index = pools.index(field) else { return nil }
         guard pools.pools.indices.contains(index) else { return index }
@@ -76,7 +76,7 @@ extension Listener {
         if pool.isHTTP2 { obstacles.append("protocol: h2") }
         if !obstacles.isEmpty {
             let keys = obstacles.joined(separator: " and ")
-            field.fail("\(field.value.shown) has \(keys), which datagrams cannot have; use a pool without")
+            field.fail("\(field.value.shown) has \(keys), which UDP does not support; use another pool")
         }
         if pool.backends.contains(where: { if case .unix = $0.address { true } else { false } }) {
             field.fail(
@@ -103,12 +103,12 @@ extension Listener.Sessions {
     static func refuse(_ section: Section) {
         guard let field = section.field("sessions") else { return }
         _ = read(field)
-        field.fail("only listeners with protocol: udp have it; remove it")
+        field.fail("applies only to listeners with protocol: udp; remove it")
     }
 }
 
 extension Listener.Timeouts {
-    /// Reads those of a listener with `protocol: udp`.
+    /// Parses the timeouts of a UDP listener.
     fileprivate static func readDatagrams(_ field: Field) -> Self? {
         guard let section = Section(field, keys: ["idle"]) else { return nil }
         var timeouts = defaults

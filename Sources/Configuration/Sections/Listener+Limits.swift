@@ -26,6 +26,6 @@ extension Configuration.NodeSettings {
 }
 
 extension ClosedRange<Int> {
-    /// Connections or requests of clients at a time: more than a host can have.
+    /// The range of connection and request limits; the maximum exceeds any host's capacity.
     static var clients: Self { 1...10_000_000 }
 }

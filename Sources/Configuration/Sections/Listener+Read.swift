@@ -1,5 +1,5 @@
 extension Listener {
-    /// Routes a listener may have.
+    /// The maximum number of static routes per listener.
     static let routeLimit = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
@@ -51,7 +51,7 @@ extension Listener {
         listener.tls?.offersHTTP2 = listener.http2
         if let names = listener.tls?.protocols, !names.isEmpty {
             section.field("tls")?.fail(
-                "alpn is for listeners with protocol: tcp; remove it, and say http2: false for HTTP/1.1 alone"
+                "alpn is for listeners with protocol: tcp; remove it, and set http2: false for HTTP/1.1 only"
             )
         }
         listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.upgrades() }
@@ -71,10 +71,10 @@ extension Listener {
         if section.field("tls") == nil {
             field.fail("HTTP/3 is always encrypted; add tls to the listener, or remove http3")
         } else if case .unix? = self.address {
-            field.fail("HTTP/3 needs a port of UDP; give the listener an IP address, or remove http3")
+            field.fail("HTTP/3 needs a UDP port; give the listener an IP address, or remove http3")
         } else if !self.acceptProxy.isEmpty {
             field.fail(
-                "HTTP/3 has no PROXY header, so its clients would pass for the front; remove accept_proxy or http3"
+                "HTTP/3 has no PROXY header, so client addresses would be lost; remove accept_proxy or http3"
             )
         }
         let host = field.report.host
@@ -82,14 +82,14 @@ extension Listener {
             host.datagramSockets?.contains(name) == false
         {
             field.fail(
-                "systemd holds no port of UDP for the socket \(name); run /usr/libexec/apus/hold-port --http3 \(name) PORT"
+                "systemd holds no UDP port for the socket \(name); run /usr/libexec/apus/hold-port --http3 \(name) PORT"
             )
         }
         self.http3 = true
         self.tls?.offersHTTP3 = true
     }
 
-    /// `isOpen`: Whether it also gets routes from outside of the file, so that it needs none of its own.
+    /// Parses `pool` or `routes`; a listener that accepts dynamic routes needs neither.
     private static func readRoutes(
         _ section: Section,
         pools: PoolNames,
@@ -131,7 +131,7 @@ extension Listener {
 }
 
 extension Section {
-    /// `socket` and `address`, at least one of which must be there; both nil when what is there is wrong.
+    /// Parses `socket` and `address`, at least one of which is required; an invalid value yields nil.
     func listeningPlace(_ purpose: String) -> (socket: String?, address: Endpoint?) {
         let socket = readOptional("socket") { (field) -> String? in
             let expected = "the FileDescriptorName= of a socket unit, such as http"
@@ -178,6 +178,6 @@ extension Listener.Timeouts {
 }
 
 extension ClosedRange<Duration> {
-    /// What a timeout or an interval may be: the clock's grain to a day.
+    /// The range of timeouts and intervals: from the clock's resolution to one day.
     static var timeouts: Self { Duration.milliseconds(1)...Duration.seconds(24 * 3_600) }
 }

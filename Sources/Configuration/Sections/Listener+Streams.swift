@@ -1,17 +1,17 @@
 // Listeners with `protocol: tcp`.
 
 extension Listener {
-    /// Routes a listener may have.
+    /// The maximum number of routes per listener.
     private static let streamRouteLimit = 4_096
 
-    /// Reads what is left of an entry of `listeners` that has `protocol: tcp`; nil when it has no usable address.
+    /// Parses a listener with `protocol: tcp`; nil if it has no usable address.
     static func readStreams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let others = [
             "limits", "trusted_proxies", "trusted_fields", "via", "http2", "http3", "upgrades", "max_requests",
             "traces",
         ]
         for key in others + Answers.keys + AccessKeys.names {
-            section.field(key)?.fail("only listeners with protocol: http have it; remove it")
+            section.field(key)?.fail("applies only to listeners with protocol: http; remove it")
         }
         let routes = readStreamRoutes(section, pools: pools)
         let timeouts = section.read("timeouts", default: .streams, Timeouts.readStreams)
@@ -64,13 +64,13 @@ extension Listener {
 }
 
 extension StreamRoute {
-    /// Names or protocols of one route.
+    /// The maximum number of SNI names or ALPN protocols per route.
     private static let conditionLimit = 256
 
     /// Reads an element of `routes`, and whether it was meant to match everything.
     static func read(_ field: Field, pools: PoolNames) -> (route: Self, isCatchAll: Bool)? {
         guard let section = Section(field, keys: ["match", "pool"]),
-            let pool = section.required("pool", "where the route leads")
+            let pool = section.required("pool", "the route's target")
         else { return nil }
         var route = Self(pool: pools.index(pool) ?? 0)
         guard let match = section.field("match") else { return (route, true) }
@@ -101,7 +101,7 @@ extension StreamRoute {
 }
 
 extension Listener.Timeouts {
-    /// Reads those of a listener with `protocol: tcp`.
+    /// Parses the timeouts of a TCP listener.
     fileprivate static func readStreams(_ field: Field) -> Self? {
         guard let section = Section(field, keys: ["head", "idle"]) else { return nil }
         var timeouts = streams
@@ -112,7 +112,7 @@ extension Listener.Timeouts {
 }
 
 extension [Pool] {
-    /// Marks the pools to which connections of listeners with `protocol: tcp` go.
+    /// Marks the pools that TCP listeners route to.
     mutating func expectStreams(of listeners: [Listener]) {
         for route in listeners.flatMap({ $0.streams ?? [] }) where indices.contains(route.pool) {
             self[route.pool].tls?.carriesStreams = true

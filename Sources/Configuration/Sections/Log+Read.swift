@@ -12,14 +12,14 @@ extension Configuration.Log {
         return log
     }
 
-    /// Reads where lines go, alone or with their format.
+    /// Parses `access`: a destination, or a mapping with destination and format.
     private mutating func readAccess(_ field: Field) {
         guard case .mapping = field.value else {
             access = AccessDestination.read(field) ?? Self.defaults.access
             return
         }
         guard let section = Section(field, keys: ["to", "format", "redact"]) else { return }
-        let place = section.required("to", "where lines go, such as stdout or /var/log/apus/access.log")
+        let place = section.required("to", "the log destination, such as stdout or /var/log/apus/access.log")
         access = place.flatMap(AccessDestination.read) ?? Self.defaults.access
         accessFormat = section.read("format", default: .json, AccessFormat.read)
         redactsAccess = section.read("redact", default: true) { $0.boolean() }
@@ -33,7 +33,7 @@ extension Configuration.Log.AccessDestination {
         case nil: return nil
         case "off": return .off
         case "stdout": return .stdout
-        // The section `syslog` says where.
+        // The address comes from the `syslog` section.
         case "syslog": return .syslog(Configuration.Syslog())
         case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && Names.isPrintable(path):
             return .file(path)
@@ -52,7 +52,7 @@ extension Configuration.Log.AccessFormat {
             isForLog: true
         )
     )
-    /// Values in one template: each may repeat a long text of the request.
+    /// The maximum number of variables per template, since each may expand to a long request value.
     private static let valueLimit = 64
 
     static func read(_ field: Field) -> Self? {
@@ -76,7 +76,7 @@ extension Configuration.Log.AccessFormat {
             return nil
         }
         for variable in foreign {
-            field.warn("\(Shown.text(variable.written)) stands for itself here; \(Self.hint(variable))")
+            field.warn("\(Shown.text(variable.written)) is taken literally; \(Self.hint(variable))")
         }
         let template = Template(text, isForLog: true)
         return isValid(template, at: field) ? .template(template) : nil
@@ -91,19 +91,19 @@ extension Configuration.Log.AccessFormat {
         for name in template.unknownNames {
             let near = NearestName.of(name, among: names).map { "did you mean \(Shown.text($0))?" }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
-            field.fail("\(Shown.text("${\(name)}")) is no name; \(near ?? "names are \(all)")")
+            field.fail("\(Shown.text("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")")
         }
         field.checkMaps(in: template)
         for case .value(.group(let group), _) in template.parts {
-            field.fail("${\(group)} has a value in routes only; remove it")
+            field.fail("${\(group)} is available only in routes; remove it")
         }
         let values = template.parts.count { if case .text = $0 { false } else { true } }
-        if values > valueLimit { field.fail("must have at most \(valueLimit) names in ${}, got \(values)") }
+        if values > valueLimit { field.fail("must have at most \(valueLimit) variables, got \(values)") }
         return template.unknownNames.isEmpty
     }
 }
 
-/// Variables as nginx writes them in its `log_format`, and the names that mean the same here.
+/// Maps nginx `log_format` variables to their Apus equivalents.
 private enum ForeignLogVariables {
     private static let names = [
         "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
@@ -113,7 +113,7 @@ private enum ForeignLogVariables {
         "http_referer": "referer", "remote_user": "user",
     ]
 
-    /// Variables in a text with what to write for each.
+    /// Returns the foreign variables in a string, each with its Apus name.
     static func found(in text: String) -> [(written: String, name: String)] {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
             names[String(match.output.1)].map { (String(match.output.0), $0) }

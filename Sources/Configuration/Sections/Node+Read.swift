@@ -1,5 +1,5 @@
 extension Configuration.NodeSettings {
-    /// Event loops a node may run.
+    /// The allowed number of event loops.
     private static let threadsRange = 1...256
 
     static func read(_ field: Field) -> Self? {

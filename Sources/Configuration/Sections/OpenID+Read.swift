@@ -3,7 +3,7 @@ extension Route.OpenID {
         "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "signed_out",
     ]
 
-    /// `outer`: The listener's, which a route that names no issuer has with its own rules.
+    /// `outer` is the listener's settings; a route without its own client inherits them and may override the rules.
     static func read(_ field: Field, within outer: Self?) -> Self? {
         guard let section = Section(field, keys: clientKeys + ["allow", "groups_claim", "claim_headers"]) else {
             return nil
@@ -31,7 +31,7 @@ extension Route.OpenID {
         let issuer = section.required("issuer", "the provider's URL, such as https://login.example.com").flatMap(
             readIssuer
         )
-        let id = section.required("client_id", "the name that the provider has for this site")?.text()
+        let id = section.required("client_id", "the client ID registered with the provider")?.text()
         var client = Client(issuer: issuer ?? "", id: id ?? "")
         client.secret = section.readOptional("client_secret") {
             $0.hiddenText(expecting: "a secret such as ${file:PATH}")
@@ -39,7 +39,7 @@ extension Route.OpenID {
         client.authorities = section.readOptional("ca") { $0.authorities() }
         if let scopes = section.field("scopes")?.list(of: "scopes", limit: 64) {
             let names = scopes.compactMap { $0.text(expecting: "a scope such as email") }
-            // Providers' manuals write them in one line.
+            // Providers document scopes as one space-separated string.
             client.scopes =
                 ["openid"] + names.flatMap { $0.split(separator: " ").map(String.init) }.filter { $0 != "openid" }
         }
@@ -58,26 +58,26 @@ extension Route.OpenID {
             return nil
         }
         if !url.isSecure, !url.address.isOfThisHost {
-            field.fail("must begin with https://, since secrets go there and keys come from there")
+            field.fail("must begin with https://, since it receives secrets and supplies signing keys")
         } else if url.target.contains("?") || url.target.contains("/.well-known/") {
-            field.fail("must be the issuer alone; remove the query, and /.well-known/openid-configuration")
+            field.fail("must be just the issuer URL; remove the query, and /.well-known/openid-configuration")
         }
         return url.text
     }
 
-    /// Reports what is wrong between the sign-ins of listeners and the rest of a file.
+    /// Reports conflicts between the listeners' OIDC settings and the rest of the file.
     static func check(_ listeners: [(listener: Listener, field: Field)], cluster: Configuration.Cluster?) {
         for (listener, field) in listeners where listener.hasOpenID {
             if cluster?.security == .insecure {
                 field.fail("openid needs a cluster with a key, which seals its cookies; set cluster.key_file")
             }
             if let path = sharedPath(among: listener.routes) {
-                field.fail("two issuers of openid come back to \(path)/callback on one host; give one another path")
+                field.fail("two openid issuers share \(path)/callback on one host; give one another path")
             }
         }
     }
 
-    /// A path that two providers have on one host, so that one could get the other's codes (RFC 9700 section 4.4.2).
+    /// A callback path that two providers share on one host, which enables mix-up attacks (RFC 9700 section 4.4.2).
     private static func sharedPath(among routes: [Route]) -> String? {
         var hostsOfClients: [Client: Set<Route.Host?>] = [:]
         for route in routes {
@@ -102,7 +102,7 @@ extension Route.OpenID {
 extension Route.OpenID.Allowed {
     fileprivate static func read(_ field: Field) -> Self? {
         guard let section = Section(field, keys: ["groups", "domains", "emails", "claims"]) else { return nil }
-        if field.names == [] { field.fail("would let everybody in; name groups, domains, emails or claims") }
+        if field.names == [] { field.fail("would allow every user; name groups, domains, emails or claims") }
         func texts(_ field: Field?, _ what: String) -> [String] {
             field?.list(of: what, limit: 1_024).compactMap { $0.text() } ?? []
         }
@@ -112,7 +112,7 @@ extension Route.OpenID.Allowed {
         allowed.domains = texts(section.field("domains"), "domains").map { $0.lowercased() }
         if let wrong = allowed.domains.first(where: { !Names.isDomain($0) }) {
             section.field("domains")?.fail(
-                "\(Shown.text(wrong)) is no domain; write what follows the @, such as example.com"
+                "\(Shown.text(wrong)) is not a valid domain; write what follows the @, such as example.com"
             )
         }
         for claim in section.field("claims")?.named("claims, each with its values", limit: 64) ?? [] {

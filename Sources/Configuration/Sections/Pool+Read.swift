@@ -6,10 +6,9 @@ extension Pool {
         "retries", "max_connections", "on_down", "drain_deadline", "abort_on_close", "request_buffering",
     ]
 
-    /// Reads an entry of `pools`; what is wrong with it is reported, its name stays known.
+    /// Parses an entry of `pools`, returning a named pool even if it has errors.
     ///
-    /// `scope`: Whose pool it is, where that is not the file's: it becomes a part of the name.
-    /// `list`: The name of the supplied list that it has in the place of `backends`.
+    /// `scope` is the name suffix of a fragment's pool; `list` names a supplied list that replaces `backends`.
     static func read(_ entry: NamedField, of scope: String? = nil, supplied list: String? = nil) -> Pool {
         if !Names.isName(entry.name) {
             entry.failName("a pool's name must be \(Names.nameRule)")
@@ -30,7 +29,7 @@ extension Pool {
         pool.readBackends(section, supplied: list)
         pool.healthCheck = section.readOptional("health_check", HealthCheck.read)
         if pool.healthCheck?.port != nil, let local = pool.backends.first(where: \.isUnixSocket) {
-            section.field("health_check")?.fail("\(Shown.text(local.name)) has no other port; remove port")
+            section.field("health_check")?.fail("\(Shown.text(local.name)) is a Unix socket; remove port")
         }
         pool.passiveHealth = section.field("passive_health").map(PassiveHealth.read) ?? .defaults
         pool.keepalive = section.read("keepalive", default: pool.keepalive) { $0.integer(in: keepaliveRange) }
@@ -39,7 +38,7 @@ extension Pool {
         pool.critical = section.read("critical", default: pool.critical) { $0.boolean() }
         pool.slowStart = section.readOptional("slow_start", SlowStart.read)
         pool.panicThreshold = section.readOptional("panic_threshold", readPanicThreshold)
-        // A cookie's name has no @.
+        // A cookie name cannot contain `@`.
         let title = entry.name + (scope.map { "." + $0 } ?? "")
         pool.sticky = section.readOptional("sticky") { Sticky.read($0, pool: title) }
         pool.sendProxy = section.readOptional("send_proxy") { field in
@@ -59,14 +58,14 @@ extension Pool {
         return pool
     }
 
-    /// Warns where requests ask backends for their sites by TLS, and the check asks for no site.
+    /// Warns if requests use their host for SNI, but the health check has no host.
     private func warnOfNamelessCheck(_ section: Section) {
         guard let tls = self.tls, tls.asksForHosts, tls.verifies, let check = self.healthCheck, check.port == nil else {
             return
         }
         if case .http(let request) = check.kind, request.host != nil { return }
         section.field("health_check")?.warn(
-            "it asks for the backend's own address, which certificates of sites seldom have; give it type http and the host of a site"
+            "verifies the backend's address, which site certificates rarely cover; use type http and set host"
         )
     }
 
@@ -77,14 +76,14 @@ extension Pool {
         self.tls?.wantsHTTP2 = name == "h2"
         self.tls?.agreesOnProtocol = name == "auto"
         if name == "auto", section.field("tls") == nil {
-            section.field("protocol")?.fail("auto is agreed on in TLS; add tls, or say http1 or h2")
+            section.field("protocol")?.fail("auto is negotiated by ALPN; add tls, or use http1 or h2")
         }
         self.concurrentStreams = section.read("concurrent_streams", default: self.concurrentStreams) {
             $0.integer(in: 1...10_000)
         }
         if name != "http1" {
             let other = name == "h2" ? "h2" : "HTTP/2"
-            section.field("send_proxy")?.fail("a connection of \(other) serves many clients; remove one of them")
+            section.field("send_proxy")?.fail("an \(other) connection serves many clients; remove one of them")
         } else {
             section.field("concurrent_streams")?.fail("only protocol: h2 has streams; remove it or add that")
             if case .grpc? = self.healthCheck?.kind {

@@ -1,14 +1,13 @@
-/// The pools that routes may name.
+/// Resolves the pool names in routes to indices.
 struct PoolNames {
-    /// Names of pools shown when none is near a wrong one.
+    /// The maximum number of pools listed in an "unknown pool" error.
     private static let shownLimit = 10
 
-    /// All of them, as far as they could be read.
+    /// All pools, including partly invalid ones.
     let pools: [Pool]
     private let indices: [String: Int]
     private let names: [String]
-    /// Whether the `pools` section could be read; without it every name is accepted, since the section's own error
-    /// says enough.
+    /// Whether `pools` could be parsed; if not, unknown names are not reported on top of its error.
     private let areKnown: Bool
 
     init(_ field: Field?, pools: [Pool]) {
@@ -18,9 +17,7 @@ struct PoolNames {
         areKnown = !pools.isEmpty
     }
 
-    /// The pools of an object outside of the file, by the names that it gives them.
-    ///
-    /// `first`: The index of the first one.
+    /// Creates a table for a fragment's pools, numbered from `first`.
     init(ofPart names: [String], first: Int) {
         pools = []
         self.names = names
@@ -34,20 +31,20 @@ struct PoolNames {
         return names.count > Self.shownLimit ? "\(list), ..." : list
     }
 
-    /// The target of a route whose pool is a text with values of maps; nil for any other field.
+    /// The target for a `pool` that contains variables; nil for a plain name.
     func named(by field: Field) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
         field.checkNames(in: template)
         for case .value(let value, _) in template.parts {
             if case .map = value { continue }
-            field.fail("clients would choose among all pools by what they send; look the pool up in one of maps")
+            field.fail("would let clients choose any pool; look the pool up in a map")
             break
         }
         return .named(text, pools: names)
     }
 
-    /// Index of the pool a field names; nil, after a report, when there is none.
+    /// The index of the named pool; reports an error and returns nil if it does not exist.
     func index(_ field: Field) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indices[name] { return index }

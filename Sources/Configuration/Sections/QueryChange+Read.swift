@@ -1,15 +1,15 @@
 extension Route.QueryChange {
-    /// Parameters of one query, each way.
+    /// The maximum number of parameters in `set` or `remove`.
     private static let parameterLimit = 64
 
-    /// Reads a whole query, or a mapping of what changes in the client's.
+    /// Parses a replacement query, or a mapping of changes to the client's query.
     static func read(_ field: Field) -> Self? {
         guard case .mapping = field.value else {
             guard let text = field.text(expecting: "a query such as lang=de, or set and remove") else { return nil }
             guard Names.isVisibleASCII(text) || text.isEmpty, !text.contains("#"), !text.hasPrefix("?") else {
                 field.failExpecting(
                     "a query such as lang=de&page=1",
-                    remedy: "leave the ? out, and write spaces, # and what is not ASCII percent-encoded"
+                    remedy: "leave the ? out, and percent-encode spaces, # and non-ASCII characters"
                 )
                 return nil
             }
@@ -18,10 +18,10 @@ extension Route.QueryChange {
         guard let section = Section(field, keys: ["set", "remove"]) else { return nil }
         let set = section.field("set")?.named("names and values of parameters", limit: parameterLimit) ?? []
         let removed = section.field("remove")?.list(of: "names of parameters", limit: parameterLimit) ?? []
-        if set.isEmpty, removed.isEmpty { field.fail("changes nothing; give it set or remove, or take it away") }
+        if set.isEmpty, removed.isEmpty { field.fail("changes nothing; give it set or remove, or delete it") }
         return .parameters(
             set: set.compactMap { entry in
-                if entry.name.isEmpty { entry.failName("a parameter has a name; give it one") }
+                if entry.name.isEmpty { entry.failName("the parameter name is empty; add one") }
                 return entry.field.text(expecting: "a value").map { Route.Parameter(name: entry.name, value: $0) }
             },
             removed: removed.compactMap { $0.text(expecting: "the name of a parameter") }

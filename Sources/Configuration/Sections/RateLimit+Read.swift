@@ -4,10 +4,10 @@ extension RateLimit {
 
     static func read(_ field: Field) -> Self? { read(field, of: "requests", key: Pool.HashKey.read) }
 
-    /// Reads a limit on something else, such as `connections`, whose `key` is read by another function.
+    /// Parses a limit in any unit, such as `connections`, with a custom parser for `key`.
     static func read(_ field: Field, of unit: String, key readKey: (Field) -> Pool.HashKey?) -> Self? {
         guard let section = Section(field, keys: [unit, "per", "burst", "key", "except"]) else { return nil }
-        let number = section.required(unit, "how many may come in each period, such as 100")
+        let number = section.required(unit, "the number allowed per period, such as 100")
         let period = section.read("per", default: .seconds(1)) { $0.duration(in: periodRange) }
         let burst = section.readOptional("burst") { $0.integer(in: countRange) }
         let key = section.readOptional("key", readKey)

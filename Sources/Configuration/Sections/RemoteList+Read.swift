@@ -5,9 +5,9 @@ extension Pool.RemoteList {
     private static let intervalRange = Duration.milliseconds(100)...(.seconds(86_400))
     private static let sizeRange = 1 << 10...4 << 20
 
-    /// Reads the keys of a list at a URL in an element of `backends`; nil without a usable URL.
+    /// Parses the URL settings of a `backends` entry; nil without a valid URL.
     ///
-    /// The others without `url` are reported.
+    /// Reports these keys if `url` is missing.
     static func read(_ section: Section) -> Self? {
         let given = keys.compactMap { section.field($0) }
         guard !given.isEmpty else { return nil }
@@ -23,7 +23,7 @@ extension Pool.RemoteList {
             section.field("tls")?.fail("a list has one server; remove server_name, or name that server")
         }
         guard section.field("url") != nil else {
-            for field in given { field.fail("only a list at a URL has it; remove it, or add url") }
+            for field in given { field.fail("applies only to a list at a URL; remove it, or add url") }
             return nil
         }
         guard let url else { return nil }
@@ -35,7 +35,7 @@ extension Pool.RemoteList {
 }
 
 extension Pool {
-    /// Gives lists at URLs that differ only in the values of their queries names of their own.
+    /// Gives unique names to lists whose URLs differ only in query values.
     mutating func nameRemoteLists() {
         var counts: [String: Int] = [:]
         for (index, source) in sources.enumerated() {

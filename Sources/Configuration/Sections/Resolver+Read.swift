@@ -1,7 +1,7 @@
 import Base
 
 extension Configuration.ResolverSettings {
-    /// Name servers, which are asked one after the other.
+    /// The maximum number of name servers, which are queried in turn.
     private static let serverLimit = 8
 
     static func read(_ field: Field) -> Self? {
@@ -16,7 +16,7 @@ extension Configuration.ResolverSettings {
         return resolver
     }
 
-    /// Both bounds, or one duration that is both.
+    /// Parses `min` and `max`, or a single duration for both.
     private static func readInterval(_ field: Field) -> ClosedRange<Duration>? {
         let range = Duration.milliseconds(100)...(.seconds(86_400))
         guard case .mapping = field.value else { return field.duration(in: range).map { $0...$0 } }
@@ -36,7 +36,7 @@ extension Configuration.ResolverSettings {
 }
 
 extension Configuration.ResolverSettings.Hold {
-    /// One duration for both, or each by itself.
+    /// Parses `empty` and `failed`, or a single duration for both.
     fileprivate static func read(_ field: Field) -> Self? {
         let range = Duration.zero...(.seconds(30 * 86_400))
         var hold = Self()
@@ -53,7 +53,7 @@ extension Configuration.ResolverSettings.Hold {
 }
 
 extension Field {
-    /// The address of a name server; without a port, that of DNS is used.
+    /// Parses a name server address; the port defaults to 53.
     func nameServer() -> Endpoint? {
         if let text = value.scalar, ScopedAddress(text) != nil {
             return .ip(text, port: 53)

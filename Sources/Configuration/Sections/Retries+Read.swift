@@ -1,8 +1,8 @@
 extension Retries {
-    /// Attempts that a request may have.
+    /// The allowed number of attempts per request.
     private static let attemptsRange = 1...5
     private static let statusRange = 400...599
-    /// What a route has of its own; the rest is the pool's.
+    /// The keys allowed on a route; the others are pool-only.
     private static let routeKeys = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
     /// Reads the `retries` of a pool.
@@ -31,7 +31,7 @@ extension Retries {
         retries.perTryTimeout = section.readOptional("per_try_timeout") { $0.duration(in: .timeouts) }
         retries.hedges = section.read("hedge", default: false) { $0.boolean() }
         if retries.hedges, section.field("per_try_timeout") == nil {
-            section.field("hedge")?.fail("needs per_try_timeout, after which a second backend is asked")
+            section.field("hedge")?.fail("needs per_try_timeout, after which a second backend is tried")
         }
         retries.wait = section.read("wait", default: retries.wait) { $0.duration(in: .zero ... .seconds(60)) }
         retries.includesNonIdempotent = section.read("non_idempotent", default: false) { $0.boolean() }
@@ -60,7 +60,7 @@ extension Retries {
 }
 
 extension Field {
-    /// A percentage such as `20%`; nil for `off`, and for what is no percentage, which is reported.
+    /// Parses a percentage such as `20%`; nil for `off`, or after reporting an invalid value.
     func percentage() -> Int? {
         if isOff { return nil }
         if let text = value.scalar, text.hasSuffix("%"), let number = Quantity.integer(String(text.dropLast())),

@@ -1,12 +1,12 @@
 extension Route {
-    /// Hosts or methods of one route.
+    /// The maximum number of hosts or methods per route.
     private static let listLimit = 256
-    /// Conditions on headers, cookies or query parameters of one route.
+    /// The maximum number of header, cookie or query conditions per route.
     private static let conditionLimit = 64
 
-    /// Reads an element of `routes`, and whether it was meant to match everything.
+    /// Parses an entry of `routes` and whether it is a catch-all.
     ///
-    /// `access`: What the listener says for all routes.
+    /// `access` holds the settings inherited from the listener.
     static func read(_ field: Field, pools: PoolNames, access: AccessKeys) -> (route: Route, isCatchAll: Bool)? {
         let keys = ["match"] + targetKeys + actionKeys + Answers.keys + AccessKeys.names
         guard let section = Section(field, keys: keys) else { return nil }
@@ -21,7 +21,7 @@ extension Route {
             }
         }
         let target = readTarget(section, match: match, pools: pools)
-        // Where a map names no pool, the next route has its turn.
+        // If the map yields no pool, the next route is tried.
         if case .named = target { isCatchAll = false }
         var route = Route(match: match, target: target)
         route.readActions(section, pools: pools)
@@ -75,7 +75,7 @@ extension Route {
             field.failExpecting("a method such as GET", remedy: Shown.list(in: method).map { "write a list: \($0)" })
             return nil
         }
-        if method.contains("*") { field.warn("* stands for itself here; leave methods out to match all of them") }
+        if method.contains("*") { field.warn("* is taken literally; leave methods out to match all of them") }
         let known = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE"]
         if known.contains(method.uppercased()), method != method.uppercased() {
             field.fail("methods are case-sensitive; write \(method.uppercased())")

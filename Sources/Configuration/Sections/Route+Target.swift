@@ -1,12 +1,12 @@
-// Where a route leads: to files, and where there is none, to one of `pool`, `pools`, `redirect` and `respond`.
+// Route targets: `files` first, falling back to `pool`, `pools`, `redirect` or `respond`.
 
 extension Route {
-    /// Pools that the requests of one route may be split between.
+    /// The maximum number of pools in a traffic split.
     private static let splitLimit = 64
-    /// Keys one of which says where the route leads.
+    /// The keys that define a route's target.
     static let targetKeys = ["pool", "pools", "split_key", "redirect", "respond", "files"]
 
-    /// The key by which the node answers itself; nil where a backend does.
+    /// The key that makes the route respond locally; nil if it proxies to a backend.
     var ownAnswer: String? {
         switch target {
         case .pool, .split, .named: nil
@@ -16,7 +16,7 @@ extension Route {
         }
     }
 
-    /// Reads where a route leads; a pool that cannot be read counts as the first.
+    /// Parses a route's target; an invalid pool is replaced by index 0.
     static func readTarget(_ section: Section, match: Match, pools: PoolNames) -> Target {
         let given = ["pool", "pools", "redirect", "respond"].filter { section.field($0) != nil }
         if given.count > 1 {
@@ -37,7 +37,7 @@ extension Route {
         if let field = section.field("respond") { targets.append(.respond(FixedAnswer.read(field) ?? FixedAnswer())) }
         if targets.isEmpty {
             guard section.field("files") == nil else { return .respond(missingFile) }
-            _ = section.required("pool", "where the route leads, unless it has pools, redirect, respond or files")
+            _ = section.required("pool", "the route's target, unless it has pools, redirect, respond or files")
         }
         return targets.first ?? .pool(0)
     }
@@ -69,7 +69,7 @@ extension Route {
 extension Route.Redirect {
     private static let statuses = [301, 302, 303, 307, 308]
 
-    /// Reads a redirect; `match` is the route's, whose prefix `path_prefix` replaces.
+    /// Parses a redirect; `path_prefix` replaces the prefix in the route's `match`.
     static func read(_ field: Field, match: Route.Match) -> Self? {
         let keys = ["scheme", "host", "port", "path", "path_prefix", "status", "strip_query", "query"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -92,7 +92,7 @@ extension Route.Redirect {
             return status
         }
         if ["scheme", "host", "port", "path", "path_prefix", "query"].allSatisfy({ section.field($0) == nil }) {
-            field.fail("leads back to where it came from; give it a scheme, host, port, path, path_prefix or query")
+            field.fail("redirects to the same URL; give it a scheme, host, port, path, path_prefix or query")
         }
         return redirect
     }
@@ -119,7 +119,7 @@ extension Route.PathChange {
 }
 
 extension Route.FixedAnswer {
-    /// Bytes of a body.
+    /// The maximum body size in bytes.
     private static let bodyLimit = 65_536
 
     static func read(_ field: Field) -> Self? {
@@ -133,7 +133,7 @@ extension Route.FixedAnswer {
                 return nil
             }
             if [204, 205, 304].contains(answer.status), !text.isEmpty {
-                field.fail("an answer of status \(answer.status) has no body; remove it, or use another status")
+                field.fail("a \(answer.status) response has no body; remove it, or use another status")
             }
             return text
         }

@@ -1,15 +1,15 @@
-// What a route does with requests before they go to its target.
+// Parsers for route actions.
 
 extension Route {
-    /// Keys for what a route does with requests before they go to its target.
+    /// The keys of the actions applied before a request goes to its target.
     static let actionKeys = [
         "rewrite", "request_headers", "response_headers", "mirror", "timeouts", "limits", "retries", "rate_limit",
         "client_limit", "upgrades", "traces", "ban",
     ]
-    /// Those of them that matter for files, too.
+    /// The action keys that also apply to static files.
     private static let fileKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
 
-    /// Reads these keys, and reports those that have no effect with the route's target.
+    /// Parses the actions, and reports those that have no effect with the route's target.
     mutating func readActions(_ section: Section, pools: PoolNames) {
         let match = self.match
         self.files = section.readOptional("files", Files.read)
@@ -32,7 +32,7 @@ extension Route {
         guard let own = ownAnswer else { return }
         let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.fileKeys)
         for key in Self.actionKeys where !useful.contains(key) {
-            section.field(key)?.fail("has no effect with \(own), which no backend sees; remove it")
+            section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
         }
     }
 }
@@ -42,7 +42,7 @@ extension Route.Rewrite {
         let keys = ["path", "path_prefix", "query", "host"]
         guard let section = Section(field, keys: keys) else { return nil }
         if keys.allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; give it path, path_prefix, query or host, or take it away")
+            field.fail("changes nothing; give it path, path_prefix, query or host, or delete it")
         }
         return Self(
             path: Route.PathChange.read(section, match: match),
@@ -57,7 +57,7 @@ extension Route.Mirror {
         guard let section = Section(field, keys: ["pool", "percent", "body_size"]) else { return nil }
         let percent = section.read("percent", default: 100) { $0.integer(in: 1...100) }
         let bodySize = section.read("body_size", default: 64 << 10) { $0.size(in: 0...1 << 20) }
-        guard let pool = section.required("pool", "where the copies go").flatMap(pools.index) else { return nil }
+        guard let pool = section.required("pool", "the pool to mirror to").flatMap(pools.index) else { return nil }
         return Self(pool: pool, percent: percent, bodySize: bodySize)
     }
 }

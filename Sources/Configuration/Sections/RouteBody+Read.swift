@@ -1,9 +1,9 @@
 extension Route.Body {
     private static let tests = ["equals", "prefix", "regex", "present"]
-    /// Steps of a JSON pointer.
+    /// The maximum number of tokens in a JSON pointer.
     private static let depthLimit = 32
 
-    /// Reads `match.body`: what of the body is looked at, and one way to compare it.
+    /// Parses `match.body`: a selector and exactly one test.
     static func read(_ field: Field) -> Self? {
         let keys = ["json_pointer", "form_field"] + tests + ["limit"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -37,12 +37,12 @@ extension Route.Body {
             if isJSON, case .plain(let text) = field.value, Self.isLiteral(text) { return .literal(text) }
             let text = field.hiddenText(expecting: "a value")
             if let expression = text.flatMap(Patterns.expression(forValue:)) {
-                field.warn("* stands for itself here; write regex: \(Shown.text(expression)) in the place of equals")
+                field.warn("* is taken literally; write regex: \(Shown.text(expression)) instead of equals")
             }
             return text.map(Test.text)
         }
             ?? section.readOptional("prefix") { field in
-                guard let text = field.text(expecting: "the beginning of a value") else { return nil }
+                guard let text = field.text(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
                     field.fail("must not be empty; {present: true} matches any value")
                     return nil

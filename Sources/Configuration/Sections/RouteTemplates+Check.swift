@@ -1,9 +1,9 @@
-// Texts of a route in which `${name}` stands for a value of the request.
+// Validation of the `${name}` templates in a route.
 
 extension Route {
-    /// Keys whose texts are templates.
+    /// The keys whose values are templates.
     private static let templateKeys = ["request_headers", "response_headers", "redirect", "rewrite", "respond"]
-    /// Values in one text: each may repeat a long text of the request.
+    /// The maximum number of variables per template, since each may expand to a long request value.
     private static let valueLimit = 64
 
     /// Reports unknown names in templates, and variables in the syntax of other proxies.
@@ -12,10 +12,10 @@ extension Route {
         for key in Self.templateKeys {
             for field in section.field(key)?.texts ?? [] {
                 guard let text = field.value.scalar else { continue }
-                // In pages and header fields, `$1` may be a price.
+                // In bodies and headers, `$1` may be a price.
                 let hasGroups = hasExpression || key == "redirect" || key == "rewrite"
                 for variable in ForeignVariables.found(in: text, hasGroups: hasGroups) {
-                    field.warn("\(Shown.text(variable.written)) stands for itself here; write ${\(variable.name)}")
+                    field.warn("\(Shown.text(variable.written)) is taken literally; write ${\(variable.name)}")
                 }
                 Self.check(Template(text), at: field, hasExpression: hasExpression)
             }
@@ -29,7 +29,7 @@ extension Route {
                 among: Template.names.map(\.name),
                 otherwise: Template.nameRule + " and 1 to 99"
             )
-            field.warn("\(Shown.text("${\(name)}")) is no name and stays as it is\(hint)")
+            field.warn("\(Shown.text("${\(name)}")) is not a known variable and is taken literally\(hint)")
         }
         field.checkMaps(in: template)
         var values = 0
@@ -39,12 +39,12 @@ extension Route {
                 field.warn("${\(group)} is always empty, because the route has no path_regex; add one with groups")
             }
         }
-        if values > valueLimit { field.fail("must have at most \(valueLimit) names in ${}, got \(values)") }
+        if values > valueLimit { field.fail("must have at most \(valueLimit) variables, got \(values)") }
     }
 }
 
 extension Field {
-    /// The texts in a value, however deep.
+    /// All scalars nested in the value, except secrets.
     fileprivate var texts: [Field] {
         switch value {
         case .plain, .quoted: return [self]

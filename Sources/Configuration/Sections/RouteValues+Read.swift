@@ -1,7 +1,7 @@
 import Base
 
 extension Route.Client {
-    /// Reads `match.client`: networks and addresses, or a mapping with those that it must not be.
+    /// Parses `match.client`: networks and addresses, optionally negated with `not`.
     static func read(_ field: Field) -> Self? {
         var list = field
         var isNegated = false
@@ -31,7 +31,7 @@ extension Route.Host {
         let text = written.lowercased()
         if text.hasPrefix("[") {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }
-            return ScopedAddress(v6: text.dropFirst().dropLast()) == nil ? fail("it is no IPv6 address") : .exact(text)
+            return ScopedAddress(v6: text.dropFirst().dropLast()) == nil ? fail("invalid IPv6 address") : .exact(text)
         }
         if text.contains("://") { return fail("leave the scheme and the path out") }
         if text.contains(":") { return fail("leave the port out; requests match on any port") }
@@ -39,15 +39,15 @@ extension Route.Host {
         if text.hasSuffix(".") { return fail("leave the final dot out") }
         if text.hasPrefix("*.") {
             let suffix = String(text.dropFirst(2))
-            return Names.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("after \"*.\" comes a whole name")
+            return Names.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("a domain must follow \"*.\"")
         }
-        if text.contains("*") { return fail("* stands only at the beginning, as in \"*.example.com\"") }
+        if text.contains("*") { return fail("* is allowed only at the beginning, as in \"*.example.com\"") }
         return Names.isDomain(text) ? .exact(text) : fail("a name has labels of letters, digits and -")
     }
 }
 
 extension Route.Path {
-    /// Reads a path to compare with: as it stands in requests, without the query.
+    /// Parses a percent-encoded path without a query.
     static func text(_ field: Field) -> String? {
         let expected = "a path such as /v1"
         guard let text = field.text(expecting: expected) else { return nil }
@@ -56,29 +56,29 @@ extension Route.Path {
             return nil
         }
         guard !text.contains("?"), !text.contains("#") else {
-            field.failExpecting(expected, remedy: "? and # are no part of a path; what follows a ? has the key query")
+            field.failExpecting(expected, remedy: "a path cannot contain ? or #; use the query key for parameters")
             return nil
         }
         guard Names.isVisibleASCII(text) else {
-            field.failExpecting(expected, remedy: "write spaces and what is not ASCII percent-encoded, as requests do")
+            field.failExpecting(expected, remedy: "percent-encode spaces and non-ASCII characters")
             return nil
         }
         return text
     }
 
-    /// A path that replaces a request's, in which names may stand for values of that request.
+    /// Parses a replacement path, which may contain request variables.
     static func template(_ field: Field) -> String? {
         guard let text = field.text(expecting: "a path such as /v1"), text.hasPrefix("${"), Template(text).hasValues
         else {
             return self.text(field)
         }
-        // The node writes the slash before what is not known yet.
+        // Add the leading slash to a path that starts with a variable.
         var whole = field
         whole.value = .quoted("/" + text)
         return self.text(whole)
     }
 
-    /// The same for a path that requests are compared with, which has to be one that can match.
+    /// Parses a path to match against, rejecting paths that can never match.
     static func matched(_ field: Field) -> String? {
         guard let text = self.text(field) else { return nil }
         let expected = "a path such as /v1"
@@ -89,17 +89,17 @@ extension Route.Path {
         if text.split(separator: "/").contains(where: { $0 == "." || $0 == ".." }) {
             field.failExpecting(
                 expected,
-                remedy: "routes see paths without segments . and ..; write the path that they lead to"
+                remedy: "routes match normalized paths; write the path without . and .. segments"
             )
             return nil
         }
         if let remedy = Patterns.remedy(forPath: text) {
-            field.warn("* stands for itself here, so this hardly ever matches; write \(remedy)")
+            field.warn("* is taken literally, so this hardly ever matches; write \(remedy)")
         }
         return text
     }
 
-    /// A prefix without its final slashes, which say nothing: prefixes end at segment borders.
+    /// Removes trailing slashes, which are redundant because prefixes end at segment boundaries.
     static func prefix(normalizing text: String) -> Self {
         var prefix = text[...]
         while prefix.utf8.count > 1, prefix.hasSuffix("/") {
@@ -122,13 +122,13 @@ extension Route.Value {
         }
         return section.readOptional("exact") { $0.wholeText(expecting: "a value").map(Self.exact) }
             ?? section.readOptional("prefix") { field in
-                guard let text = field.matchedText(expecting: "the beginning of a value") else { return nil }
+                guard let text = field.matchedText(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
                     field.fail("must not be empty; {present: true} matches any value")
                     return nil
                 }
                 if Patterns.expression(forValue: text) != nil {
-                    field.warn("* stands for itself here; a prefix needs none, so leave it out")
+                    field.warn("* is taken literally; a prefix needs none, so leave it out")
                 }
                 return .prefix(text)
             }
@@ -138,21 +138,21 @@ extension Route.Value {
 }
 
 extension Field {
-    /// Bytes of a regular expression or of a value to compare with.
+    /// The maximum length in bytes of a regex or match value.
     private static let matchLimit = 4_096
 
-    /// A value that is compared as a whole.
+    /// Parses a value for an exact match.
     fileprivate func wholeText(expecting expected: String) -> String? {
         let text = matchedText(expecting: expected)
         // A hint would show the secret text.
         if case .secret = value { return text }
         if let expression = text.flatMap(Patterns.expression(forValue:)) {
-            warn("* stands for itself here; write {regex: \(Shown.text(expression))}")
+            warn("* is taken literally; write {regex: \(Shown.text(expression))}")
         }
         return text
     }
 
-    /// A value to compare with; none has control characters, since no request may have them.
+    /// Parses a match value, rejecting control characters, which no request may contain.
     fileprivate func matchedText(expecting expected: String) -> String? {
         guard let text = hiddenText(expecting: expected) else { return nil }
         guard Names.isPrintable(text) else {
@@ -162,9 +162,9 @@ extension Field {
         return isShort(text) ? text : nil
     }
 
-    /// A regular expression, whose syntax is checked at the end.
+    /// Parses a regex and queues it for validation.
     ///
-    /// `isWhole`: Whether it has to match the whole of what it is compared with.
+    /// `isFullMatch` says whether it must match the whole value.
     func expression(isWhole: Bool = true) -> String? {
         guard let text = text(expecting: "a regular expression (PCRE2)") else { return nil }
         guard !text.isEmpty else {
@@ -173,7 +173,7 @@ extension Field {
         }
         guard isShort(text) else { return nil }
         if isWhole, let whole = Patterns.wholeForm(of: text) {
-            warn("an expression has to match the whole value; write \(Shown.text(whole))")
+            warn("a regex must match the whole value; write \(Shown.text(whole))")
         }
         report.expect(expression: text, at: self)
         return text

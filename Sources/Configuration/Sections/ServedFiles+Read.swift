@@ -2,7 +2,7 @@ extension Route.Files {
     private static let nameLimit = 16
     private static let typeLimit = 256
 
-    /// Reads `files`: the path of a folder, or a mapping with more.
+    /// Parses `files`: a directory path, or a mapping with options.
     static func read(_ field: Field) -> Self? {
         if field.value.scalar != nil { return folder(field).map { Self(folder: $0) } }
         let keys = ["folder", "index", "try", "precompressed", "hidden", "types"]
@@ -10,10 +10,10 @@ extension Route.Files {
         guard let path = section.required("folder", "whose files are served").flatMap(folder) else { return nil }
         var files = Self(folder: path)
         files.index = section.read("index", default: files.index) { field in
-            field.list(of: "names of pages", limit: nameLimit).compactMap(readName)
+            field.list(of: "index file names", limit: nameLimit).compactMap(readName)
         }
         files.places = section.read("try", default: files.places) { field in
-            field.list(of: "paths below the folder", limit: nameLimit).compactMap(readPlace)
+            field.list(of: "paths below the directory", limit: nameLimit).compactMap(readPlace)
         }
         files.isPrecompressed = section.read("precompressed", default: false) { $0.boolean() }
         files.showsHidden = section.read("hidden", default: false) { $0.boolean() }
@@ -22,7 +22,7 @@ extension Route.Files {
     }
 
     private static func folder(_ field: Field) -> String? {
-        let expected = "the absolute path of a folder"
+        let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/"), Names.isPrintable(text) else {
             field.failExpecting(expected)
@@ -30,7 +30,7 @@ extension Route.Files {
         }
         let path = String(text.reversed().drop { $0 == "/" }.reversed())
         guard !path.isEmpty else {
-            field.fail("would show all files of the host; name the folder that is meant for clients")
+            field.fail("would expose all files on the host; name the directory to serve")
             return nil
         }
         field.report.expect(file: .folder(path), at: field)
@@ -38,16 +38,16 @@ extension Route.Files {
     }
 
     private static func readName(_ field: Field) -> String? {
-        guard let name = field.text(expecting: "the name of a page") else { return nil }
+        guard let name = field.text(expecting: "a file name") else { return nil }
         guard !name.contains("/"), Names.isPrintable(name) else {
-            field.failExpecting("the name of a page such as index.html, without /")
+            field.failExpecting("a file name such as index.html, without /")
             return nil
         }
         return name
     }
 
     private static func readPlace(_ field: Field) -> String? {
-        let expected = "a path below the folder such as ${path}, ${path}.html or /index.html"
+        let expected = "a path below the directory such as ${path}, ${path}.html or /index.html"
         guard let place = field.text(expecting: expected) else { return nil }
         let fixed = place.split(separator: path, omittingEmptySubsequences: false)
         guard place.hasPrefix("/") || place.hasPrefix(path), fixed.count <= 2, Names.isPrintable(place),

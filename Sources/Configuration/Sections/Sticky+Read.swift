@@ -2,7 +2,7 @@ extension Sticky {
     fileprivate static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
     private static let drainRange = Duration.zero...Duration.seconds(24 * 3_600)
 
-    /// Reads a pool's `sticky`; nil when it does not say how.
+    /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
     static func read(_ field: Field, pool: String) -> Self? {
         let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -15,7 +15,7 @@ extension Sticky {
             app.fail("cookie and app_cookie exclude each other; remove one")
             return nil
         case (nil, nil):
-            field.fail("needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the name of the application's")
+            field.fail("needs cookie, such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name")
             return nil
         default:
             guard let kind = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) else { return nil }
@@ -31,7 +31,7 @@ extension Sticky {
 }
 
 extension Sticky.Cookie {
-    /// Reads the node's own cookie.
+    /// Parses the settings of the cookie that Apus sets.
     static func read(_ field: Field, pool: String) -> Self? {
         let keys = ["name", "ttl", "secure", "same_site", "path", "domain"]
         guard let section = Section(field, keys: keys) else { return nil }
@@ -47,19 +47,19 @@ extension Sticky.Cookie {
         cookie.path = section.read("path", default: "/", readPath)
         cookie.domain = section.readOptional("domain", readDomain)
         if cookie.sameSite == .none, cookie.secure == .never {
-            section.field("same_site")?.fail("browsers take a cookie with none over TLS only; remove secure: false")
+            section.field("same_site")?.fail("browsers require SameSite=None cookies to be Secure; remove secure: false")
         }
         cookie.checkPrefix(section.field("name") ?? field)
         return cookie
     }
 
-    /// What browsers demand of cookies with these prefixes, which they ignore otherwise.
+    /// Enforces the rules of the `__Host-` and `__Secure-` prefixes; browsers drop cookies that break them.
     private func checkPrefix(_ field: Field) {
         let lower = self.name.lowercased()
         if lower.hasPrefix("__host-"), self.domain != nil || self.path != "/" || self.secure == .never {
-            field.fail("browsers take a cookie __Host- with path / and over TLS alone; remove domain, path and secure")
+            field.fail("a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure")
         } else if lower.hasPrefix("__secure-"), self.secure == .never {
-            field.fail("browsers take a cookie __Secure- over TLS alone; remove secure: false")
+            field.fail("a __Secure- cookie must be Secure; remove secure: false")
         }
     }
 
@@ -87,7 +87,7 @@ extension Sticky.Cookie {
 }
 
 extension Field {
-    /// The absolute path of a file with keys of `apus keygen`.
+    /// Parses the absolute path of a key file created by `apus keygen`.
     fileprivate func sharedKeys() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
         report.expect(file: .sharedKeys(path), at: self)

@@ -1,8 +1,8 @@
 extension Configuration.Syslog {
-    /// Bytes of the program's name in a message, at most (RFC 5424 section 6).
+    /// The maximum length of APP-NAME (RFC 5424 section 6).
     private static let tagMax = 48
 
-    /// An address alone, or all keys.
+    /// Parses an address, or a mapping with all options.
     static func read(_ field: Field) -> Self? {
         var syslog = Self()
         guard case .mapping = field.value else {
@@ -20,7 +20,7 @@ extension Configuration.Syslog {
         }
         syslog.tag = section.read("tag", default: syslog.tag, readTag)
         if case .unix = syslog.address, let transport = section.field("transport") {
-            transport.warn("says nothing for a Unix socket; remove it, or name an address such as 10.0.0.5:514")
+            transport.warn("has no effect on a Unix socket; remove it, or name an address such as 10.0.0.5:514")
         }
         return syslog
     }

@@ -1,14 +1,14 @@
 import Base
 
 extension Listener.TLS {
-    /// Certificates a listener may have.
+    /// The maximum number of certificates per listener.
     private static let certificateLimit = 1_024
-    /// Protocols that a listener may agree on.
+    /// The maximum number of ALPN protocols per listener.
     private static let protocolLimit = 32
 
-    /// Reads the `tls` of a listener.
+    /// Parses a listener's `tls`.
     ///
-    /// `routed`: Hosts that its routes name. `sources`: Those that add routes to it, which may name more.
+    /// `routed` lists its routes' hosts; the dynamic `sources` may add more.
     static func read(_ field: Field, routed: [Route.Host], sources: Set<PartSource> = []) -> Self? {
         let isOpen = !sources.isEmpty
         if field.isWord("auto") {
@@ -54,7 +54,7 @@ extension Listener.TLS {
 }
 
 extension TLSCiphers {
-    /// Reads `ciphers`, which only TLS 1.2 has a choice of.
+    /// Parses `ciphers`, which applies only to TLS 1.2.
     fileprivate static func read(_ section: Section, minimum: TLSMinimum) -> [String] {
         guard let field = section.field("ciphers") else { return self.intermediate }
         if minimum == .version13 {
@@ -68,7 +68,7 @@ extension Listener.ClientCertificates {
     static func read(_ field: Field) -> Self? {
         guard let section = Section(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
         let mode = section.read("mode", default: "required") { $0.choice(of: ["required", "optional"]) }
-        let authorities = section.required("ca", "the file of the authorities that sign clients' certificates")
+        let authorities = section.required("ca", "the CA file that verifies client certificates")
         guard let path = authorities?.authorities() else { return nil }
         let revocations = section.readOptional("crl") { field in
             let list = field.absolutePath(of: "a file")
@@ -82,11 +82,10 @@ extension Listener.ClientCertificates {
 
 extension Listener.HSTS {
     private static let range = Duration.zero...Duration.seconds(10 * 365 * 86_400)
-    /// What the lists that browsers come with ask for.
+    /// The minimum `max_age` for the browsers' preload lists.
     private static let preloadMinimum = Duration.seconds(365 * 86_400)
 
-    /// Reads whole seconds, which is all that the header field can have; rounded to 0, a time would make browsers forget the
-    /// rule.
+    /// Requires whole seconds, as the header does; a value rounded down to 0 would turn HSTS off.
     private static func readAge(_ field: Field) -> Duration? {
         guard let age = field.duration(in: range) else { return nil }
         guard age.components.attoseconds == 0 else {
@@ -130,7 +129,7 @@ extension Pool.TLS {
         tls.authorities = section.readOptional("ca") { $0.authorities() }
         tls.depth = section.readOptional("verify_depth") { $0.integer(in: .depths) }
         if section.field("ca") == nil {
-            section.field("verify_depth")?.fail("counts from the authorities of ca; add ca, or remove verify_depth")
+            section.field("verify_depth")?.fail("requires a CA file; add ca, or remove verify_depth")
         }
         tls.asksForHosts = section.field("server_name")?.isWord("${host}") == true
         if !tls.asksForHosts { tls.serverName = section.readOptional("server_name", readServerName) }
@@ -138,12 +137,12 @@ extension Pool.TLS {
         tls.ciphers = TLSCiphers.read(section, minimum: tls.minimum)
         if let weak = tls.ciphers.first(where: { !TLSCiphers.isForwardSecret($0) }) {
             section.field("ciphers")?.warn(
-                "who gets a server's key can read all that was ever sent by \(weak); name it only for servers that know no better"
+                "\(weak) has no forward secrecy; use it only for servers that support nothing better"
             )
         }
         tls.certificate = CertificateFiles.read(section)
         if !tls.verifies {
-            section.field("ca")?.fail("verify: false asks no authority; remove one of them")
+            section.field("ca")?.fail("is unused with verify: false; remove one of them")
         }
         let isNameless = backends.first(where: \.isUnixSocket)
         if tls.verifies, section.field("server_name") == nil, let isNameless {
@@ -166,7 +165,7 @@ extension Pool.TLS {
 }
 
 extension CertificateFiles {
-    /// Reads an element of `certificates`: the path of a file that has both, or a mapping.
+    /// Parses an entry of `certificates`: the path of a combined certificate and key file, or a mapping.
     static func read(_ field: Field) -> Self? {
         guard case .mapping = field.value else {
             guard let path = field.absolutePath(of: "a file with a certificate and its key") else { return nil }
@@ -175,7 +174,7 @@ extension CertificateFiles {
             return Self(certificate: path, key: path)
         }
         guard let section = Section(field, keys: ["certificate", "key"]),
-            section.required("certificate", "the file of the certificate and those that lead to its authority") != nil
+            section.required("certificate", "the file with the certificate and its intermediates") != nil
         else { return nil }
         return read(section)
     }
@@ -203,12 +202,12 @@ extension TLSMinimum {
 }
 
 extension ClosedRange<Int> {
-    /// Authorities between a certificate and a trusted one.
+    /// The range of `verify_depth`, in intermediate CAs.
     fileprivate static var depths: Self { 0...100 }
 }
 
 extension Field {
-    /// The absolute path of a file of authorities' certificates.
+    /// Parses the absolute path of a CA file.
     func authorities() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
         report.expect(file: .authorities(path), at: self)

@@ -1,5 +1,5 @@
 extension Traces {
-    /// Attributes that a node may have of its own.
+    /// The maximum number of custom attributes.
     private static let attributeLimit = 64
 
     /// Reads the section; nil for `off`, and without a usable URL.
@@ -33,12 +33,12 @@ extension Traces {
 
     // MARK: The URL
 
-    /// Reads a URL and adds the path that collectors have where it names none for traces.
+    /// Parses the collector URL, appending `/v1/traces` unless it has a traces path or a query.
     private static func readURL(_ field: Field) -> String? {
-        let expected = "the URL of a collector that takes OTLP over HTTP, such as http://127.0.0.1:4318"
+        let expected = "the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318"
         guard let url = field.webURL(expecting: expected) else { return nil }
         if url.port == 4317 {
-            field.warn("4317 is where collectors take OTLP over gRPC; over HTTP they take it at 4318")
+            field.warn("4317 is the OTLP/gRPC port; OTLP/HTTP uses 4318")
         }
         var path = url.target
         if path.contains("?") || path.hasSuffix("/traces") { return url.text }
@@ -48,7 +48,7 @@ extension Traces {
 }
 
 extension Traces.Sample {
-    /// Reads a share alone, or a mapping.
+    /// Parses a sampling rate, or a mapping.
     static func read(_ field: Field) -> Self? {
         var sample = Self()
         guard case .mapping = field.value else {
@@ -58,7 +58,7 @@ extension Traces.Sample {
         guard let section = Section(field, keys: ["share", "header", "parent"]) else { return nil }
         sample.share = section.readOptional("share", readShare)
         sample.header = section.readOptional("header") { field in
-            let expected = "the name of a header field, such as x-trace"
+            let expected = "a request header, such as x-trace"
             guard let name = field.text(expecting: expected) else { return nil }
             guard Names.isToken(name) else {
                 field.failExpecting(expected)
@@ -73,20 +73,20 @@ extension Traces.Sample {
     }
 
     private static func readShare(_ field: Field) -> Int? {
-        let expected = "a share of 0% to 100%, such as 10% or 0.1%"
+        let expected = "a rate of 0% to 100%, such as 10% or 0.1%"
         guard let text = field.value.scalar else {
             field.failExpecting(expected)
             return nil
         }
         guard text.hasSuffix("%"), let share = millionths(text.dropLast()), share <= 1_000_000 else {
             let isNumber = millionths(text[...]).map { $0 <= 1_000_000 } ?? false
-            field.failExpecting(expected, remedy: isNumber ? "write \(text)% for so many of a hundred" : nil)
+            field.failExpecting(expected, remedy: isNumber ? "write \(text)% for a percentage" : nil)
             return nil
         }
         return share
     }
 
-    /// A number of hundredths with up to four decimals.
+    /// Converts a percentage with up to four decimals to parts per million.
     private static func millionths(_ text: Substring) -> Int? {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
         guard parts.count <= 2, let whole = Quantity.natural(parts[0]), whole <= 1_000 else { return nil }
@@ -101,7 +101,7 @@ extension Traces.Sample {
 }
 
 extension Listener {
-    /// Reads whether the listener's requests have spans, and which of them are sampled.
+    /// Parses whether the listener's requests are traced, and how they are sampled.
     mutating func readTraces(_ field: Field?) {
         switch field?.value.truth {
         case false?: sample = nil
@@ -110,7 +110,7 @@ extension Listener {
         }
     }
 
-    /// The listener with the settings of the section `traces` for all that it leaves out; without that section it has no spans.
+    /// Returns the listener with unset sampling settings taken from `traces`; tracing is off without that section.
     func traced(by traces: Traces?) -> Self {
         var listener = self
         listener.sample = traces.flatMap { traces in self.sample?.before(traces.sample) }

@@ -1,5 +1,5 @@
 extension Field {
-    /// Protocols that a list may have.
+    /// The maximum number of protocols in the list.
     private static let upgradeLimit = 16
     private static let expectedUpgrade = "a protocol such as websocket"
     /// HTTP itself, and protocols that carry it: requests inside such a connection would bypass routes and limits.
@@ -26,7 +26,7 @@ extension Field {
             return nil
         }
         guard !Self.smugglers.contains(parts[0]) else {
-            fail("\(name) would carry requests past the routes; remove it")
+            fail("\(name) would let requests bypass the routes; remove it")
             return nil
         }
         return name

@@ -1,7 +1,7 @@
 extension ValueMap {
-    /// Maps that a node may have.
+    /// The maximum number of maps.
     private static let mapLimit = 1_024
-    /// Entries of a table in the configuration; a file may have more.
+    /// The maximum number of inline entries per table; a file may have more.
     private static let entryLimit = 20_000
 
     /// Reads `maps`, whose names are known already.
@@ -12,7 +12,7 @@ extension ValueMap {
         for (entry, map) in maps {
             guard let circle = map.circle(among: known) else { continue }
             let way = circle.joined(separator: " needs ")
-            entry.failName("goes round in a circle: \(way); give one another key or value")
+            entry.failName("has a circular reference: \(way); give one another key or value")
         }
         return maps.map(\.map)
     }
@@ -48,13 +48,13 @@ extension ValueMap {
         }
         map.fallback = section.read("default", default: "") { $0.mapValue(hasGroups: false) }
         if let field = section.field("ignore_case"), section.field("exact") == nil, section.field("prefix") == nil {
-            field.fail("is for exact and prefix alone; in an expression write (?i) before it")
+            field.fail("applies only to exact and prefix; start a regex with (?i) instead")
         }
         return map
     }
 
     private static func readKey(_ field: Field) -> String? {
-        let expected = #"a text with a name in ${}, such as "${host}""#
+        let expected = #"a template with a variable, such as "${host}""#
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.contains("${") else {
             field.failExpecting(expected, remedy: field.remedyForName(text))
@@ -63,7 +63,7 @@ extension ValueMap {
         return field.keyTemplate(text)
     }
 
-    /// The names of maps that need one another, from this one back to itself; nil where there is no such circle.
+    /// The names along a reference cycle from this map back to itself; nil if there is none.
     private func circle(among maps: [String: ValueMap]) -> [String]? {
         var seen: Set<String> = []
         func way(from map: ValueMap) -> [String]? {
@@ -83,10 +83,10 @@ extension ValueMap {
         } + [fallback]
     }
 
-    /// The same without those that depend on the request, each once.
+    /// The distinct values that contain no variables.
     private var fixedValues: [String] { Set(values.filter { !$0.contains("${") }).sorted() }
 
-    /// The maps that its texts name.
+    /// The maps that this map's templates reference.
     private var needed: [String] {
         ([key] + values).lazy.filter { $0.contains("${map:") }.flatMap { Template($0).maps }
     }
@@ -98,7 +98,7 @@ extension ValueMap.Kind {
         guard case .mapping = field.value else {
             guard
                 let path = field.absolutePath(
-                    of: "a file with them",
+                    of: "a map file",
                     or: "a mapping of keys and values",
                     mayBeBundled: true
                 )
@@ -127,7 +127,7 @@ extension ValueMap.Kind {
             if range == .unix { key.fail("clients of a Unix socket have no address to look up; remove it") }
             return range != .unix
         case .prefix:
-            if text.isEmpty { key.fail("an empty beginning matches everything; write default") }
+            if text.isEmpty { key.fail("an empty prefix matches everything; use default") }
             return !text.isEmpty
         case .regex: return key.expression(isWhole: false) != nil
         }
@@ -135,9 +135,9 @@ extension ValueMap.Kind {
 }
 
 extension Field {
-    /// A value of a map, which may have values of the request.
+    /// Parses a map value, which may contain request variables.
     fileprivate func mapValue(hasGroups: Bool) -> String? {
-        guard let text = text(expecting: #"a text; "" is an empty one"#) else { return nil }
+        guard let text = text(expecting: #"a string ("" for an empty one)"#) else { return nil }
         guard Names.isPrintable(text) else {
             fail("must have no control characters; remove them")
             return nil
@@ -146,8 +146,8 @@ extension Field {
         checkNames(in: template)
         for case .value(let value, _) in template.parts {
             switch value {
-            case .group(let group) where !hasGroups: fail("${\(group)} is for the values of regex; remove it")
-            case .requestID: fail("${request_id} is not known to maps; remove it")
+            case .group(let group) where !hasGroups: fail("${\(group)} is available only in regex values; remove it")
+            case .requestID: fail("${request_id} is not available in maps; remove it")
             default: break
             }
         }

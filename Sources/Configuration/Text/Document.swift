@@ -1,11 +1,11 @@
-/// A YAML or JSON text of another program as it is written, for code that translates it.
+/// A parsed YAML or JSON value from another program's configuration, for importers.
 package struct Document: Sendable {
     package var value: Value
-    /// The line on which it begins, from 1.
+    /// The 1-based line where the value starts.
     package var line: Int
 
     package indirect enum Value: Sendable {
-        /// Text, numbers and words alike.
+        /// Any scalar.
         case text(String)
         case list([Document])
         /// A mapping, in the text's order.
@@ -26,7 +26,7 @@ package struct Document: Sendable {
 
     package init(value: Value, line: Int) { (self.value, self.line) = (value, line) }
 
-    /// The text of a string, a number or a word; nil for anything else.
+    /// The scalar's text; nil for a list or mapping.
     package var text: String? { if case .text(let text) = value { text } else { nil } }
 
     /// The value of a key of a mapping; nil for anything else.
@@ -35,9 +35,9 @@ package struct Document: Sendable {
         return entries.first { $0.key == key }?.document
     }
 
-    /// Reads a file; nil for one that says nothing.
+    /// Parses a file; nil if it is empty.
     ///
-    /// - Throws: Why it is no single document of YAML or JSON.
+    /// - Throws: The errors, unless it is a single YAML or JSON document.
     package static func read(_ bytes: [UInt8], file: String) throws(ConfigurationErrors) -> Document? {
         let report = FaultReport(file: file)
         var yaml = ""
@@ -60,7 +60,7 @@ package struct Document: Sendable {
         return document
     }
 
-    /// The text of a file of whatever encoding: what is no Unicode is shown as such, since it mostly stands in comments.
+    /// Decodes a file leniently, replacing invalid bytes, which mostly occur in comments.
     package static func text(of bytes: [UInt8]) -> String {
         let text = (try? SourceText.decoded(bytes)) ?? String(decoding: bytes, as: UTF8.self)
         return text.replacing("\r\n", with: "\n")
@@ -68,9 +68,9 @@ package struct Document: Sendable {
 
     private struct Reader {
         let report: FaultReport
-        /// Values by the names that stand before them, each with the number of values in it.
+        /// Anchored values by name, each with its node count.
         private var anchors: [String: (document: Document, count: Int)] = [:]
-        /// Values that were read or referred to so far.
+        /// The number of nodes so far, including alias expansions.
         private var count = 0
 
         init(report: FaultReport) { self.report = report }
@@ -93,7 +93,7 @@ package struct Document: Sendable {
                 return .mapping(entries(pairs))
             case .alias(let name):
                 guard let anchored = anchors[name], count + anchored.count <= YAMLReader.referredLimit else {
-                    report.add("*\(Shown.line(name)) stands for nothing that can be read", at: node.location)
+                    report.add("*\(Shown.line(name)) is an undefined or oversized alias", at: node.location)
                     return .text("")
                 }
                 count += anchored.count

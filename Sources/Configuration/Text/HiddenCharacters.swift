@@ -1,6 +1,6 @@
-/// Characters that word processors and web pages bring into a file, where YAML takes them for letters.
+/// Detects invisible characters and curly quotes from pasted text, which YAML treats as ordinary characters.
 enum HiddenCharacters {
-    /// Whether a character looks like a space, or like nothing, and is neither a space nor a tab.
+    /// Whether a character is a non-ASCII space or is invisible.
     static func isHidden(_ scalar: Unicode.Scalar) -> Bool {
         guard scalar.value >= 0x80 else { return false }
         switch scalar.properties.generalCategory {
@@ -9,19 +9,18 @@ enum HiddenCharacters {
         }
     }
 
-    /// Whether a character is a quote that a typesetter puts in the place of `"` and `'`.
+    /// Whether a character is a typographic `"` or `'`.
     static func isCurlyQuote(_ scalar: Unicode.Scalar) -> Bool { (0x2018...0x201F).contains(scalar.value) }
 
-    /// What explains the errors of a text: such characters on the lines that have errors, and where they change the text's
-    /// structure; the first of each line.
+    /// Returns the first such character on each line where it affects the structure or may explain an error.
     ///
-    /// `lines`: Those that have errors, from 1.
+    /// `lines` holds the 1-based numbers of the lines with errors.
     static func problems(in text: String, onLines lines: Set<Int>) -> [SourceText.Problem] {
         guard !text.utf8.allSatisfy({ $0 < 0x80 }) else { return [] }
         var problems: [SourceText.Problem] = []
         var location = SourceLocation(line: 1, column: 1)
         var previous: Unicode.Scalar = "\n"
-        // The last character that is no space; a line feed at the beginning of a line.
+        // The last non-space character, or a line feed at the start of a line.
         var sign: Unicode.Scalar = "\n"
         var isComment = false
         for scalar in text.unicodeScalars {
@@ -45,10 +44,10 @@ enum HiddenCharacters {
     }
 
     private static func message(for scalar: Unicode.Scalar) -> String? {
-        if isCurlyQuote(scalar) { return "\(scalar) is a letter and no quote here; type \"" }
+        if isCurlyQuote(scalar) { return "\(scalar) is a curly quote, which YAML treats as text; type \"" }
         guard isHidden(scalar) else { return nil }
         let isNoBreakSpace = scalar.value == 0xA0 || scalar.value == 0x202F
-        let name = isNoBreakSpace ? "a no-break space" : "a character that nobody sees"
-        return "holds \(name) (\(Shown.codePoint(scalar))); type a space in its place, or remove it"
+        let name = isNoBreakSpace ? "a no-break space" : "an invisible character"
+        return "contains \(name) (\(Shown.codePoint(scalar))); replace it with a space, or remove it"
     }
 }

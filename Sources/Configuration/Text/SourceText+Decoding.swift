@@ -8,7 +8,7 @@ extension SourceText {
             }
             guard bytes.count.isMultiple(of: 2), let text = String(validating: units, as: UTF16.self) else {
                 throw Problem(
-                    message: "begins as UTF-16 text and does not go on so; save the file as UTF-8",
+                    message: "is not valid UTF-16; save the file as UTF-8",
                     location: SourceLocation(line: 1, column: 1)
                 )
             }
@@ -23,9 +23,9 @@ extension SourceText {
         return withoutByteOrderMark(text)
     }
 
-    /// Whether a text in UTF-16 has the higher byte of each unit first; nil for other text.
+    /// Detects the byte order of UTF-16; nil for other encodings.
     ///
-    /// A configuration begins with ASCII, so that without a mark every other byte is zero (YAML 1.2, 5.2).
+    /// A configuration starts with ASCII, so without a BOM every other byte is zero (YAML 1.2, 5.2).
     private static func isUTF16BigEndian(_ bytes: [UInt8]) -> Bool? {
         if bytes.starts(with: [0xFE, 0xFF]) { return true }
         if bytes.starts(with: [0xFF, 0xFE]) { return false }

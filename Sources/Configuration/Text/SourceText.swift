@@ -1,4 +1,4 @@
-/// What is checked on a file's text before the YAML library sees it.
+/// Decodes and checks a file's text before libyaml parses it.
 enum SourceText {
     struct Problem: Error {
         var message: String
@@ -15,7 +15,7 @@ enum SourceText {
                 break
             default:
                 return Problem(
-                    message: "holds the control character \(Shown.codePoint(scalar)); remove it",
+                    message: "contains the control character \(Shown.codePoint(scalar)); remove it",
                     location: location
                 )
             }
@@ -45,7 +45,7 @@ enum SourceText {
         return String(text.unicodeScalars.dropFirst())
     }
 
-    /// The location, or the end of the text when it lies behind that: libyaml ends the last line by itself.
+    /// Clamps a location to the end of the text, since libyaml adds a final line break.
     static func clamp(_ location: SourceLocation, to text: String) -> SourceLocation {
         var end = SourceLocation(line: 1, column: 1)
         var previous: Unicode.Scalar = " "

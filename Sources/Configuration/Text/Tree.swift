@@ -1,22 +1,22 @@
-/// A value of a configuration file and where it stands; what the YAML library's nodes become.
+/// A parsed configuration value with its source location.
 package struct Tree: Sendable, Equatable {
     package var value: Value
     package var location: SourceLocation
 
-    /// What a value can be.
+    /// The content of a node.
     ///
-    /// What plain text means is decided by the rule of its key, never by YAML's type guessing.
+    /// Each key's parser interprets plain scalars; YAML's implicit typing is never used.
     package indirect enum Value: Sendable, Equatable {
         /// Text without quotes.
         case plain(String)
-        /// Text in quotes, or a block of text.
+        /// A quoted or block scalar.
         case quoted(String)
-        /// Text that is wholly or partly a file's (`${file:PATH}`), and which nobody may be shown.
+        /// Text that includes `${file:PATH}` content and must never be displayed.
         case secret(String)
         case list([Tree])
         /// A mapping, in the file's order; keys are unique.
         case mapping([Entry])
-        /// Something already reported; readers pass over it in silence.
+        /// A value whose error was already reported; parsers skip it silently.
         case invalid
 
         /// The text of a plain or quoted value.
@@ -27,7 +27,7 @@ package struct Tree: Sendable, Equatable {
             }
         }
 
-        /// What a word for a truth value says, with quotes or without: `true`, `yes`, `on` or their opposites.
+        /// The value of `true`, `yes`, `on` or their opposites, quoted or not.
         var truth: Bool? {
             switch scalar?.lowercased() {
             case "true", "yes", "on": true
@@ -46,12 +46,12 @@ package struct Tree: Sendable, Equatable {
 }
 
 extension Tree {
-    /// A value as it would be read from a file; `location`: Says where the value at a path of keys stands.
+    /// Converts a generated setting; `location` returns the source location for a key path.
     init(_ setting: Setting, at path: [String] = [], locating location: ([String]) -> SourceLocation) {
         switch setting {
         case .text(let text):
             let plain = Value.plain(text)
-            // It is a text even where that is empty.
+            // An empty string must not become YAML null.
             value = plain.isEmpty ? .quoted(text) : plain
         case .list(let elements):
             value = .list(elements.map { Tree($0, at: path, locating: location) })

@@ -1,16 +1,17 @@
-/// Puts the events of a text together to the tree of its one document.
+/// Builds the node tree of a single YAML document from parser events.
 ///
-/// Its cost is linear in the length of the text: references are not followed here, and what is nested too deeply is passed over.
+/// It runs in linear time: aliases are not expanded, and nodes nested too deeply are skipped.
 struct YAMLComposer: ~Copyable {
-    /// Levels of nesting that are taken in; the schema needs eight.
+    /// The maximum nesting depth; the schema needs eight.
     static let depthLimit = 32
-    /// Levels that may be passed over beyond that, so that errors in the rest of the file are reported, too: what libyaml does
-    /// for each token grows with the level (1,000 levels would cost 14 s in a file of 1 MiB).
+    /// The depth up to which nodes are skipped, so that later errors are still reported.
+    ///
+    /// libyaml's cost per token grows with depth: 1,000 levels would take 14 s for a 1 MiB file.
     private static let parserDepthLimit = 128
 
     private var parser: YAMLParser
 
-    /// The root of a text's one document; nil when the text holds none.
+    /// The root of the single document; nil if there is none.
     static func root(of yaml: String) throws(YAMLFailure) -> YAMLNode? {
         var composer = YAMLComposer(parser: try parser(of: yaml))
         return try composer.document()
@@ -94,7 +95,7 @@ struct YAMLComposer: ~Copyable {
         }
     }
 
-    /// Passes over the rest of a list or mapping that has begun.
+    /// Skips the rest of the current sequence or mapping.
     private mutating func skip(from depth: Int) throws(YAMLFailure) {
         var level = depth
         while level >= depth {

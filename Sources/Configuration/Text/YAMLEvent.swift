@@ -1,18 +1,17 @@
-/// One step of reading YAML: what the parser saw, and where it begins.
+/// A YAML parser event and its start location.
 struct YAMLEvent {
     var kind: Kind
     var location: SourceLocation
 
-    /// What the parser can see, by the names of the YAML specification's serialization (YAML 1.1, 3.1).
+    /// The event types of YAML 1.1 section 3.1.
     enum Kind {
         case streamStart
-        /// The text ends; nothing follows.
         case streamEnd
         case documentStart
         case documentEnd
-        /// A reference (`*name`).
+        /// `*name`.
         case alias(name: String)
-        /// Text; `isPlain` without quotes, and not a block of text.
+        /// `isPlain` is false for quoted and block scalars.
         case scalar(text: String, isPlain: Bool, properties: Properties)
         case sequenceStart(Properties)
         case sequenceEnd
@@ -21,33 +20,33 @@ struct YAMLEvent {
         case mappingEnd
     }
 
-    /// What may stand before a value.
+    /// A node's anchor and tag.
     struct Properties {
         /// The name in `&name`; nil without one.
         var anchor: String?
-        /// The tag, with its handle resolved; nil when the value's kind is all there is to know.
+        /// The resolved tag; nil if it is implicit.
         var tag: String?
     }
 }
 
-/// Why the text is no YAML.
+/// A syntax error from libyaml.
 struct YAMLError: Error, Equatable {
     /// What went wrong, in libyaml's words.
     var problem: String
-    /// Where; possibly on the line after the last.
+    /// May be on the line after the last.
     var location: SourceLocation
-    /// What was being read, and where that began.
+    /// The construct being parsed and its start.
     var context: Context?
-    /// The text that stands right before it.
+    /// The scalar just before the error.
     var scalar: Scalar?
 
-    /// What was being read when something went wrong.
+    /// The construct being parsed when an error occurred.
     struct Context: Equatable {
         /// Such as `while parsing a block mapping`.
         var text: String
         var location: SourceLocation
     }
-    /// A text, and where it begins and ends.
+    /// A scalar's style and extent.
     struct Scalar: Equatable {
         var isPlain: Bool
         var begin: SourceLocation

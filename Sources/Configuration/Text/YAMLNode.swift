@@ -1,30 +1,29 @@
-/// A value as it is written in the text, before anything is said about it.
+/// A raw YAML node, before validation and alias expansion.
 struct YAMLNode {
     var content: Content
     var location: SourceLocation
-    /// The name for references (`&name`) that stands before it.
+    /// The name in `&name`, if any.
     var anchor: String?
-    /// The tag before it; nil without one that says more than the value's kind.
+    /// The explicit tag, if any.
     var tag: String?
 
-    /// What a value can be.
     indirect enum Content {
-        /// Text; `isPlain` without quotes, and not a block of text.
+        /// `isPlain` is false for quoted and block scalars.
         case scalar(text: String, isPlain: Bool)
         case sequence([YAMLNode])
         /// A mapping, in the text's order; keys may repeat.
         case mapping([(key: YAMLNode, value: YAMLNode)])
-        /// A reference to a value that was named before.
+        /// A reference to an earlier anchor.
         case alias(name: String)
-        /// A value below ``YAMLComposer/depthLimit``, which was not taken in.
+        /// A node that was skipped because it exceeds ``YAMLComposer/depthLimit``.
         case tooDeep
     }
 }
 
-/// Why a text gives no tree at all.
+/// An error that stops YAML parsing.
 enum YAMLFailure: Error {
     case syntax(YAMLError)
-    /// It is nested so deeply that reading on would cost too much.
+    /// The nesting is too deep to continue parsing cheaply.
     case nesting(SourceLocation)
     case secondDocument(SourceLocation)
 }

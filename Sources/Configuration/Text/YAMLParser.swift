@@ -1,24 +1,22 @@
 import CYAML
 
-/// The only code that uses libyaml: text in, ``YAMLEvent``s out.
+/// Wraps libyaml and produces ``YAMLEvent``s without exposing C types.
 ///
-/// Nothing of the C library leaves it. Its parser keeps pointers to itself and to the text, so both are allocated here, stay
-/// where they are, and go when this value does.
+/// libyaml's parser points to itself and to the input, so both are allocated at fixed addresses and freed with this
+/// value.
 struct YAMLParser: ~Copyable {
     private let parser: UnsafeMutablePointer<yaml_parser_t>
     private let text: UnsafeMutableBufferPointer<UInt8>
-    /// The text that was read last, until something else but an empty text is.
+    /// The last non-empty scalar; reset by any non-scalar event.
     private var scalar: YAMLError.Scalar?
 
-    /// Makes a parser of a text.
-    ///
-    /// - Throws: An error when there is no memory for it.
+    /// Creates a parser, throwing if memory runs out.
     init(_ yaml: String) throws(YAMLError) {
         parser = .allocate(capacity: 1)
         parser.initialize(to: yaml_parser_t())
         text = .allocate(capacity: yaml.utf8.count)
         _ = text.initialize(from: yaml.utf8)
-        // All that libyaml leaves of a parser that could not be made is zeros, which deinit may delete.
+        // A failed initialization leaves the parser zeroed, which is safe for deinit to delete.
         guard yaml_parser_initialize(parser) == 1 else { throw Self.error(of: parser) }
         yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
         yaml_parser_set_input_string(parser, text.baseAddress, text.count)
@@ -31,12 +29,12 @@ struct YAMLParser: ~Copyable {
         text.deallocate()
     }
 
-    /// The next event; after the end of the stream, that end again.
+    /// Returns the next event, repeating `streamEnd` at the end.
     ///
-    /// - Throws: What makes the text no YAML; the parser is of no further use then, and throws the same again.
+    /// After a syntax error, every call throws that error.
     mutating func next() throws(YAMLError) -> YAMLEvent {
         var event = yaml_event_t()
-        // Also after an error, when the library left an event half made.
+        // Also frees a partly built event after an error.
         defer { yaml_event_delete(&event) }
         guard parser.pointee.error == YAML_NO_ERROR, yaml_parser_parse(parser, &event) == 1 else {
             var error = Self.error(of: parser)
@@ -80,7 +78,7 @@ struct YAMLParser: ~Copyable {
 
     private static func scalar(_ scalar: yaml_event_s.__Unnamed_union_data.__Unnamed_struct_scalar) -> YAMLEvent.Kind {
         .scalar(
-            // It may hold zeros ("\0"), so its length counts.
+            // Use the length, since the scalar may contain NULs.
             text: String(decoding: UnsafeBufferPointer(start: scalar.value, count: scalar.length), as: UTF8.self),
             isPlain: scalar.style == YAML_PLAIN_SCALAR_STYLE,
             properties: properties(
@@ -99,7 +97,7 @@ struct YAMLParser: ~Copyable {
         YAMLEvent.Properties(anchor: string(anchor), tag: isImplicit ? nil : string(tag))
     }
 
-    /// A string of the library, which ends with a zero; nil without one.
+    /// Converts an optional C string.
     private static func string(_ pointer: UnsafePointer<yaml_char_t>?) -> String? {
         pointer.map { String(cString: $0) }
     }
@@ -107,7 +105,7 @@ struct YAMLParser: ~Copyable {
     private static func error(of parser: UnsafePointer<yaml_parser_t>) -> YAMLError {
         let state = parser.pointee
         guard state.error == YAML_SCANNER_ERROR || state.error == YAML_PARSER_ERROR else {
-            // Out of memory, or a byte that is no text, which was refused before: there is no mark.
+            // Memory and encoding errors have no location; the latter are caught earlier.
             return YAMLError(problem: "", location: SourceLocation(line: 1, column: 1))
         }
         return YAMLError(

@@ -1,17 +1,17 @@
-// Mappings: names that occur twice, and merge keys (`<<: *name`).
+// Duplicate keys and merge keys (`<<: *name`) in mappings.
 
 extension YAMLReader {
-    /// A key as it is written, with its value.
+    /// A mapping entry before merge keys are applied.
     private struct Written {
         var key: Tree.Entry
-        /// Whether the value's own entries are meant (`<<: *name`).
+        /// Whether the key is a merge key (`<<: *name`).
         var isMerge: Bool
     }
 
-    /// The entries of a mapping; of a key that repeats, the last one.
+    /// The entries of a mapping, keeping the last of any duplicate key.
     mutating func entries(of pairs: [(key: YAMLNode, value: YAMLNode)], path: String, depth: Int) -> [Tree.Entry] {
         var written: [Written] = []
-        // In the text's order, since a value may refer to any that stands before it.
+        // Read in source order, since an alias may refer to any earlier anchor.
         for (key, value) in pairs {
             let name = name(of: key, path: path, depth: depth)
             let tree = tree(value, path: name.map { Shown.path(path, key: $0) } ?? path, depth: depth)
@@ -42,9 +42,9 @@ extension YAMLReader {
         report.add("the key appears again on line \(line); \(remedy)", path: path, at: one.key.keyLocation)
     }
 
-    /// Whether a key stands for the entries of what it refers to.
+    /// Whether a key is a merge key.
     ///
-    /// With a value that is written out, and no reference, `<<` is a name like others, such as one of a query's parameters.
+    /// Without an alias as its value, `<<` is an ordinary key, such as a query parameter name.
     private static func isMerge(_ key: YAMLNode, _ value: YAMLNode) -> Bool {
         guard case .scalar("<<", isPlain: true) = key.content else { return false }
         switch value.content {
@@ -74,7 +74,7 @@ extension YAMLReader {
         return []
     }
 
-    /// The text of a key; nil when it is none, which is then reported.
+    /// The text of a key; reports an error and returns nil for a non-scalar.
     private mutating func name(of key: YAMLNode, path: String, depth: Int) -> String? {
         if case .scalar(let text, _) = key.content, key.anchor == nil, key.tag == nil { return text }
         let key = tree(key, path: path, depth: depth)

@@ -1,30 +1,30 @@
-/// Makes the ``Tree`` of a file of the configuration, and reports what YAML allows but a configuration may not hold.
+/// Builds the ``Tree`` of a configuration file and reports unsupported YAML features.
 ///
-/// Nothing guesses types: `on`, `010` and `1:30` stay the text that was written.
+/// There is no implicit typing: `on`, `010` and `1:30` stay strings.
 struct YAMLReader {
-    /// Values that references may stand for in one file: without a bound, some lines could stand for billions.
+    /// The maximum number of nodes that aliases may expand to per file, which prevents "billion laughs" attacks.
     static let referredLimit = 100_000
 
     let report: FaultReport
     private let source: Int
     private let insertions: Insertions
-    /// Values by the names that stand before them (`&name`).
+    /// Anchored values by name.
     private var anchors: [String: Anchored] = [:]
-    /// Values that references stood for so far.
+    /// The number of nodes that aliases have expanded to so far.
     private var referred = 0
 
-    /// A value that references may stand for.
+    /// A value with an anchor.
     private struct Anchored {
         var value: Tree.Value
-        /// Values in it, itself included.
+        /// The number of nodes, including this one.
         var count: Int
-        /// Levels of nesting in it, its own included.
+        /// The nesting depth, including this node.
         var height: Int
     }
 
-    /// The file's tree; nil when it cannot be parsed, which is then reported.
+    /// Parses a file; reports an error and returns nil on failure.
     ///
-    /// `source`: Which of the report's files it is. `insertions`: What `${env:NAME}` and `${file:PATH}` stand for.
+    /// `source` is the file's index in the report, and `expander` substitutes `${env:NAME}` and `${file:PATH}`.
     static func tree(
         of yaml: String,
         report: FaultReport,
@@ -52,7 +52,7 @@ struct YAMLReader {
         self.insertions = insertions
     }
 
-    /// The value of a node at a path, `depth` levels below the file's beginning.
+    /// Converts the node at a key path, `depth` levels below the root.
     mutating func tree(_ node: YAMLNode, path: String, depth: Int) -> Tree {
         let value: Tree.Value
         if case .alias(let name) = node.content {
@@ -66,7 +66,7 @@ struct YAMLReader {
         return Tree(value: value, location: place(of: node))
     }
 
-    /// Where a node stands, with its file.
+    /// A node's location, including the file index.
     func place(of node: YAMLNode) -> SourceLocation {
         var place = node.location
         place.source = source
@@ -95,11 +95,11 @@ struct YAMLReader {
         }
     }
 
-    /// What a reference stands for.
+    /// Resolves an alias.
     private mutating func value(named name: String, path: String, at place: SourceLocation, depth: Int) -> Tree.Value {
         guard let anchored = anchors[name] else {
             report.add(
-                "nothing before it is named &\(Shown.line(name)); put text that begins with * in quotes",
+                "no earlier anchor is named &\(Shown.line(name)); put text that begins with * in quotes",
                 path: path,
                 at: place
             )
@@ -114,7 +114,7 @@ struct YAMLReader {
         guard referred <= Self.referredLimit else {
             if isFirstBeyond {
                 let limit = Self.referredLimit
-                report.add("references stand for more than \(limit) values; write out less", path: path, at: place)
+                report.add("aliases expand to more than \(limit) values; use fewer", path: path, at: place)
             }
             return .invalid
         }
@@ -122,18 +122,18 @@ struct YAMLReader {
     }
 
     private func tellDepth(path: String, at place: SourceLocation) {
-        report.add("is nested too deeply; \(YAMLComposer.depthLimit) levels are the most", path: path, at: place)
+        report.add("is nested too deeply; the limit is \(YAMLComposer.depthLimit) levels", path: path, at: place)
     }
 
-    /// Notes text between quotes of a typesetter, which are letters to YAML.
+    /// Warns of a scalar in curly quotes, which YAML treats as part of the text.
     private func noteQuotes(of text: String, path: String, at place: SourceLocation) {
         guard let first = text.unicodeScalars.first, let last = text.unicodeScalars.last,
             HiddenCharacters.isCurlyQuote(first), HiddenCharacters.isCurlyQuote(last)
         else { return }
-        report.remark("the quotes are part of the text; type \" for quotes that are not", path: path, at: place)
+        report.remark("the curly quotes are part of the value; use \" to quote it", path: path, at: place)
     }
 
-    /// Tags would bring type guessing back; those that say what a value is anyway do no harm.
+    /// Rejects tags, which would reintroduce YAML typing, except for the redundant `str`, `seq` and `map`.
     private func accepts(_ node: YAMLNode, path: String) -> Bool {
         switch node.tag {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
@@ -146,7 +146,7 @@ struct YAMLReader {
 }
 
 extension Tree.Value {
-    /// Values in it, itself included.
+    /// The number of nodes, including this one.
     fileprivate var count: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1
@@ -155,7 +155,7 @@ extension Tree.Value {
         }
     }
 
-    /// Levels of nesting in it, its own included.
+    /// The nesting depth, including this node.
     fileprivate var height: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1

@@ -1,10 +1,10 @@
-/// A missing quote or space, which libyaml notices only where the text stops making sense, mostly some lines later.
+/// A missing quote or space, which libyaml usually reports only several lines later.
 struct YAMLSlip {
     var message: String
-    /// Where the character belongs, or the text begins that lacks its closing quote.
+    /// Where the character is missing, or where the unclosed string starts.
     var location: SourceLocation
 
-    /// The slip behind an error; nil for errors of other kinds.
+    /// Finds the typo that caused an error, if any.
     init?(_ error: YAMLError, in yaml: String) {
         if let context = error.context, context.text == "while scanning a quoted scalar" {
             self.init(unclosed: context.location, in: yaml)
@@ -26,7 +26,7 @@ struct YAMLSlip {
     private init(unclosed begin: SourceLocation, in yaml: String) {
         let quote = Self.rest(of: yaml, from: begin).prefix(1)
         location = begin
-        message = "the text that begins here has no closing \(quote) on its line"
+        message = "the string that begins here has no closing \(quote) on its line"
     }
 
     private init(closedEarly begin: SourceLocation, in yaml: String) {
@@ -34,11 +34,11 @@ struct YAMLSlip {
         let inner = quote == "'" ? "''" : "\\\""
         location = begin
         message =
-            "the text that begins here ends at the next \(quote), and more follows; close it where it ends, "
+            "the string that begins here ends at the next \(quote), and more follows; close it where it ends, "
             + "and write a \(quote) in it as \(inner)"
     }
 
-    /// Nil when the text there is no key with a value right behind its colon.
+    /// Nil unless the text is a key with no space after its colon.
     private init?(keyWithoutSpace begin: SourceLocation, in yaml: String) {
         let line = SourceText.line(begin.line, of: yaml).unicodeScalars
         let rest = Self.rest(of: yaml, from: begin)
@@ -53,7 +53,7 @@ struct YAMLSlip {
         }
         location = begin
         location.column += key.count + 1
-        message = "put a space behind the colon of \(Shown.text("\(key):"))"
+        message = "put a space after the colon of \(Shown.text("\(key):"))"
     }
 
     private static func rest(of yaml: String, from place: SourceLocation) -> String {
@@ -62,7 +62,7 @@ struct YAMLSlip {
 }
 
 extension YAMLError.Scalar {
-    /// Whether an error comes of this text: it is right behind it, or on the last of its several lines.
+    /// Whether an error directly follows this scalar, or is on the last line of a multi-line one.
     fileprivate func leads(to place: SourceLocation) -> Bool {
         self.end == place || self.begin.line < self.end.line && self.end.line == place.line
     }

@@ -1,4 +1,4 @@
-/// Why a text gives no tree, in our words: one line, with a remedy where the cause is a common one.
+/// A one-line message for a YAML failure, with a remedy for common causes.
 struct YAMLSyntaxError {
     private var message: String
     private var location: SourceLocation
@@ -48,7 +48,7 @@ struct YAMLSyntaxError {
         if let context = error.context?.text, context.contains("alias") || context.contains("an anchor") {
             return "put text that begins with * or & in quotes, such as \"*.example.com\""
         }
-        if rest.hasPrefix("```") { return "remove the lines with ```, which belong to a page and not to YAML" }
+        if rest.hasPrefix("```") { return "remove the lines with ```, which are Markdown, not YAML" }
         if problem.contains("cannot start any token") {
             return "put text that begins with \(Shown.text(String(rest.prefix(1)))) in quotes"
         }
@@ -62,7 +62,7 @@ struct YAMLSyntaxError {
             return "write KEY: VALUE"
         }
         if problem.contains("mapping values are not allowed") {
-            return "put text that holds \": \" in quotes, and begin keys of one mapping in the same column"
+            return "put text that contains \": \" in quotes, and begin keys of one mapping in the same column"
         }
         return nil
     }

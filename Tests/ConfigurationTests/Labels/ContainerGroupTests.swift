@@ -2,11 +2,11 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Which containers are backends of one pool, and where they listen.
+/// Grouping containers into pools, and choosing their addresses.
 @Suite struct ContainerGroupTests {
     private static let host = ["apus.route.match.host": "shop.test"]
 
-    /// A container that no Compose project has.
+    /// A container outside any Compose project.
     private func lone(_ name: String, _ labels: [String: String], created: Int = 1) -> Container {
         Container(
             name: name,
@@ -106,7 +106,8 @@ import Testing
         let apart = try LabelledSample(.web(1, Self.host, networks: [Self.networks[0]]))
         #expect(
             apart.faults == [
-                "container shop-web-1: error: is in networks that this node is not in (shop_back); connect both to one"
+                "container shop-web-1: error: is in networks that this node is not in (shop_back); "
+                    + "attach the container and Apus to the same network"
             ]
         )
         let label = Self.host.merging(["apus.network": "front"]) { first, _ in first }
@@ -127,7 +128,7 @@ import Testing
         #expect(
             several.faults == [
                 "container shop-web-1: warning: apus.pool.port: "
-                    + "is missing: the first of the ports 80, 443 is used; add this label to be sure"
+                    + "is missing: using the first of the ports 80, 443; add this label to choose one"
             ]
         )
         let none = try LabelledSample(.web(1, Self.host, ports: []))
@@ -135,7 +136,7 @@ import Testing
         #expect(
             none.faults == [
                 "container shop-web-1: error: apus.pool.port: "
-                    + "is missing: the container lists no port; add this label with its port"
+                    + "is missing: the container exposes no port; add this label with its port"
             ]
         )
         let said = try LabelledSample(.web(1, Self.host.merging(["apus.pool.port": "443"]) { $1 }, ports: [80, 443]))

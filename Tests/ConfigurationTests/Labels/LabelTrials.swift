@@ -3,7 +3,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Whatever labels say, the parts made of them can be used, and a slip opens nothing that asks for a password.
+/// Any labels produce usable fragments, and no typo removes password protection.
 @Suite struct LabelTrials {
     private static let own = [
         "apus.route.match.host": "a.test", "apus.route.match.path_prefix": "/a", "apus.pool.port": "80",
@@ -28,7 +28,7 @@ import Testing
         "apus.", "route.", ".", "/", "`", "(", ")", "||", "&&", "!", ",", "${", "}", "*", ":", "\n",
     ]
 
-    /// The routes for a container, which a file with an open listener takes without an error.
+    /// A container's routes, which must merge into the configuration without errors.
     private func routes(_ labels: [String: String]) throws -> [Route] {
         let reader = LabelReader(listeners: ["web"], checkRegex: { $0.contains("(((") ? "bad" : nil })
         let (parts, _) = reader.parts(of: [.web(labels), .web(2, labels)])
@@ -56,7 +56,7 @@ import Testing
         try await tryInputs(400) { maker in
             var labels = ["apus.route.match.host": "a.test", "apus.route.match.path_prefix": "/a"]
             let guardName = "route.basic_auth.users.a"
-            // What stands before it says whose label it is.
+            // Keep the prefix intact, since it marks an Apus label.
             let name = "apus." + maker.mutated(guardName, changes: 3, pieces: Self.pieces)
             labels[name] = maker.chance(50) ? "hash" : maker.mutated("hash", pieces: Self.pieces)
             for route in try routes(labels) {

@@ -2,16 +2,16 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// What becomes of containers' labels, as text that is easy to compare.
+/// The result of reading container labels, as strings that are easy to compare.
 struct LabelledSample {
-    /// Each part as `ORIGIN: KEYS`, in the short form of YAML.
+    /// Each fragment as `ORIGIN: KEYS`, in YAML flow style.
     var parts: [String]
-    /// Each label that is left out, with why.
+    /// The message for each ignored label.
     var faults: [String]
-    /// The routes of the listener `web`, in the order in which requests are compared with them.
+    /// The routes of the listener `web`, in matching order.
     var routes: [Route]
 
-    /// Reads labels for the listeners `web` and `inside`, and has the parts joined with a file, which may find no error in them.
+    /// Reads labels for the listeners `web` and `inside`, and requires the fragments to merge without errors.
     init(_ containers: Container...) throws {
         let listeners = ["web", "inside"]
         let reader = LabelReader(listeners: listeners, checkRegex: { $0 == "(" ? "missing )" : nil })
@@ -30,7 +30,7 @@ struct LabelledSample {
         #expect(joinFaults.filter { !$0.isWarning } == [])
     }
 
-    /// The only part.
+    /// The only fragment.
     var part: String { parts.count == 1 ? parts[0] : "\(parts.count) parts" }
 }
 
@@ -38,7 +38,7 @@ extension Container {
     /// The first container of the service.
     static func web(_ labels: [String: String]) -> Self { web(1, labels) }
 
-    /// A container of the service `web` of the project `shop`, which lists port 8000 and is in one network with this node.
+    /// A container of service `web` in project `shop` that exposes port 8000 and shares a network with this node.
     static func web(
         _ number: Int,
         _ labels: [String: String],
@@ -59,7 +59,7 @@ extension Container {
 }
 
 extension Tree {
-    /// The short form of YAML, without quotes.
+    /// YAML flow style, without quotes.
     var short: String {
         switch value {
         case .plain(let text), .quoted(let text), .secret(let text): text

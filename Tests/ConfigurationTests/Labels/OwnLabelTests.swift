@@ -2,7 +2,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Apus's own labels.
+/// Labels with the `apus.` prefix.
 @Suite struct OwnLabelTests {
     private static let host = ["apus.route.match.host": "shop.test"]
     private static let backend = "{name: shop-web-1, address: 172.18.0.1:8000}"
@@ -12,7 +12,7 @@ import Testing
         try LabelledSample(.web(Self.host.merging(labels) { _, label in label }))
     }
 
-    /// A part with a route for `shop.test`, and these further keys of the pool.
+    /// A fragment with a route for `shop.test` and additional pool keys.
     private func part(_ route: String, pool: String = "") -> String {
         "service web of shop: {pools: {web: {\(pool)backends: [\(Self.backend)]}}, "
             + "listeners: {web: {routes: [{\(route)}]}}}"
@@ -57,7 +57,7 @@ import Testing
         #expect(sample.faults == [])
     }
 
-    // MARK: Wrong labels
+    // MARK: Invalid labels
 
     @Test func aWrongLabelIsNamedAndLeftOutByItself() throws {
         let sample = try sample(["apus.pool.health_check.interval": "5", "apus.route.timeouts.response": "1m"])
@@ -71,7 +71,7 @@ import Testing
     }
 
     @Test(arguments: [
-        // An unknown key or label may have been meant to keep somebody out.
+        // An unknown key or label may have been meant to restrict access.
         "apus.route.basicauth.users.a", "apus.basic_auth.users.a", "apus.route.basic_auth.users_file",
         "apus.route.rate_limit.requests", "apus.pool.basic_auth.users.a", "apus.backend.basic_auth",
         "apus.route.client_limit.connections", "apus.route.jwt.jwks_file",
@@ -128,7 +128,7 @@ import Testing
         #expect(sample.part.hasSuffix("routes: [{match: {host: shop.test}, respond: {status: 503}}]}}}"))
         #expect(
             sample.faults == [
-                "container shop-web-1: error: apus.enable: must be true or false, so that its routes answer 503"
+                "container shop-web-1: error: apus.enable: must be true or false; until then its routes respond 503"
             ]
         )
     }
@@ -138,8 +138,8 @@ import Testing
         #expect(sample.parts == [])
         #expect(
             sample.faults == [
-                "container shop-web-1: error: apus.listener: must be a listener that takes containers' routes, "
-                    + "which are web, inside, got \"office\""
+                "container shop-web-1: error: apus.listener: must be a listener that accepts container routes "
+                    + "(web, inside), got \"office\""
             ]
         )
     }

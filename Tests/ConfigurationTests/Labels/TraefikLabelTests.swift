@@ -2,9 +2,9 @@ import Testing
 
 @testable import ApusConfiguration
 
-/// Traefik's labels as people have them.
+/// Commonly used Traefik labels.
 @Suite struct TraefikLabelTests {
-    /// The routes, and the faults, for a router `shop` with these further labels behind `traefik.http.`.
+    /// The routes and errors for a router `shop`, with extra labels under `traefik.http.`.
     private func routes(_ rule: String, _ labels: [String: String] = [:]) throws -> (routes: String, faults: [String]) {
         var all = ["traefik.enable": "true", "traefik.http.routers.shop.rule": rule]
         for (label, value) in labels { all["traefik.http.\(label)"] = value }
@@ -15,7 +15,7 @@ import Testing
         return (routes ?? sample.part, sample.faults)
     }
 
-    /// The only route, and the faults, where the router has a middleware with these options.
+    /// The only route and the errors for a router with one middleware.
     private func route(with kind: String, _ options: [String: String]) throws -> (routes: String, faults: [String]) {
         var labels = ["routers.shop.middlewares": "m@docker"]
         for (option, value) in options {
@@ -64,8 +64,8 @@ import Testing
         ("Host(shop.test)", "needs values in backticks, such as Host(`shop.example.com`)"),
         ("Host(`shop.test`", "lacks ) at its end"),
         ("Host(`https://shop.test`)", "needs a host without scheme and path, got \"https://shop.test\""),
-        ("Host(`shop.test`) PathPrefix(`/a`)", "cannot be read from \"PathPrefix(`/a`)\" on"),
-        ("HostSNI(`*`)", "has the condition \"HostSNI\", which is not known here"),
+        ("Host(`shop.test`) PathPrefix(`/a`)", "has a syntax error at \"PathPrefix(`/a`)\""),
+        ("HostSNI(`*`)", "has the unknown matcher \"HostSNI\""),
         (String(repeating: "(", count: 40), "is nested too deeply"),
     ])
     func aRuleThatCannotBeReadIsNamed(rule: String, fault: String) throws {
@@ -295,7 +295,7 @@ import Testing
         #expect(sample.faults == [])
         #expect(sample.part.contains("web-authelia-9091: {backends: [{name: authelia, address: 172.19.0.5:9091}]}"))
         #expect(sample.part.contains("forward_auth: {pool: web-authelia-9091, path: /api/authz/forward-auth}"))
-        // Nobody gets in while it is not there.
+        // The route is blocked while the auth service is missing.
         let alone = try LabelledSample(.web(labels))
         #expect(alone.part.hasSuffix("routes: [{match: {host: a.test}, respond: {status: 503}}]}}}"))
         #expect(alone.faults.count == 1 && alone.faults[0].contains("error: traefik.http.routers.shop.middlewares: "))

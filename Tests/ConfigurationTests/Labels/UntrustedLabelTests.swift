@@ -47,7 +47,7 @@ import Testing
     @Test func rulesThatExpandExponentiallyAreRejected() throws {
         func rule(_ count: Int) -> String { (0..<count).map { "!Header(`x\($0)`, `1`)" }.joined(separator: " && ") }
         let one = try sample(rule(60))
-        #expect(one.parts == [] && one.faults.contains { $0.contains("make it simpler") })
+        #expect(one.parts == [] && one.faults.contains { $0.contains("simplify it,") })
         let two = try sample(rule(9), traefik: ["routers.b.rule": rule(9)])
         #expect(two.parts == [] && two.faults.contains { $0.contains("more than 1000 routes") })
     }
