@@ -1,6 +1,6 @@
-/// What each byte may be part of.
+/// Character classes of the HTTP grammar.
 ///
-/// One string literal holds the table: it needs no initialisation at run time and no bounds checks. Each character is
+/// The lookup table is a string literal, so it needs no run-time initialisation or bounds checks. Each character is
 /// `0x40` plus the bits below, so the rows for bytes 0x80 and up are all `@`.
 enum ByteClass {
     private static let token: UInt8 = 1

@@ -1,4 +1,4 @@
-/// Where something lies in a head: offsets from the head's first byte.
+/// A range of bytes, relative to the start of a message head.
 package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
     /// Offset of the first byte.
     package var start: UInt32
@@ -17,7 +17,7 @@ package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
         self.length = UInt32(truncatingIfNeeded: end &- start)
     }
 
-    /// The range of no bytes at offset 0.
+    /// The empty range at offset 0.
     package static var empty: ByteRange { ByteRange(start: 0, length: 0) }
 
     /// Offset of the first byte, as an index.
@@ -31,7 +31,7 @@ package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
 
     package var isEmpty: Bool { length == 0 }
 
-    /// The same for memory that is known to hold the range.
+    /// Returns the range's bytes without a bounds check.
     func slice(of base: UnsafeRawPointer) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: base + offset, count: count)
     }

@@ -1,13 +1,15 @@
-/// Sixteen bytes that the processor compares at once.
+/// A 16-byte SIMD vector.
 ///
-/// Compare blocks with blocks only: Swift compares a block with a number byte by byte.
+/// Only compare vectors with vectors: Swift compares a vector with a scalar byte by byte.
 private typealias Block = SIMD16<UInt8>
 
-/// Searches in the text of heads, sixteen bytes at a time. Nothing at or beyond `end` is read.
+/// SIMD searches over message heads.
+///
+/// None reads at or beyond `end`.
 extension UnsafeRawPointer {
-    /// The first offset from `start` up to `end` whose byte is a control character (DEL too), else `end`.
+    /// The offset of the first control character (including DEL) in `start..<end`, or `end`.
     ///
-    /// The byte may be a tab, which values allow: the caller looks.
+    /// The caller must check for tab, which header values allow.
     @inline(__always)
     func firstControl(from start: Int, to end: Int) -> Int {
         var offset = start
@@ -24,11 +26,11 @@ extension UnsafeRawPointer {
         return offset
     }
 
-    /// The first offset from `start` up to `end` whose byte is no part of a token, else `end`.
+    /// The offset of the first non-token byte in `start..<end`, or `end`.
     @inline(__always)
     func tokenEnd(from start: Int, to end: Int) -> Int {
         var offset = start
-        // Most names of fields have only letters and hyphens.
+        // Most header names contain only letters and hyphens.
         while offset &+ 16 <= end {
             let index = self.block(at: offset).firstBesideLettersAndHyphens
             offset &+= index ?? 16
@@ -61,7 +63,7 @@ extension Block {
         return Self.first((placeInAlphabet .>= Block(repeating: 26)) .& (self .!= Block(repeating: UInt8(ascii: "-"))))
     }
 
-    /// The index of the first byte for which a comparison holds; nil for none.
+    /// The index of the first true element of a mask, if any.
     @inline(__always)
     private static func first(_ result: SIMDMask<SIMD16<Int8>>) -> Int? {
         let halves = unsafeBitCast(result, to: SIMD2<UInt64>.self)

@@ -1,4 +1,4 @@
-/// Octets that heads are made of.
+/// Named ASCII bytes used in HTTP syntax.
 enum Octet {
     static let tab: UInt8 = 0x09
     static let lineFeed: UInt8 = 0x0A
@@ -22,7 +22,7 @@ enum Octet {
     static let delete: UInt8 = 0x7F
 }
 
-/// Eight ASCII characters as the word that a little-endian load of them gives.
+/// Loads eight ASCII characters as a little-endian word.
 @inline(__always)
 func asciiWord(_ text: StaticString) -> UInt64 {
     assert(text.utf8CodeUnitCount == 8)
@@ -46,7 +46,9 @@ extension UnsafeRawPointer {
         UInt64(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    /// The first `length` (1 or more; at most 8 count) bytes at an offset, zeros above them; nothing at `end` is read.
+    /// Loads up to eight of `length` (at least 1) bytes, zero-extended.
+    ///
+    /// Never reads at or beyond `end`.
     @inline(__always)
     func word(at offset: Int, length: Int, end: Int) -> UInt64 {
         if length >= 8 { return word(at: offset) }
@@ -61,7 +63,7 @@ extension UnsafeRawPointer {
     }
 }
 
-/// Comparison of ASCII text that takes no notice of case.
+/// Case-insensitive ASCII comparison.
 package enum ASCII {
     /// Whether `text` equals `lowercase`, which must be in lower case already; bytes above 0x7F equal only themselves.
     package static func equals(_ text: UnsafeRawBufferPointer, lowercase: UnsafeRawBufferPointer) -> Bool {
@@ -75,14 +77,14 @@ package enum ASCII {
         equals(text, lowercase: UnsafeRawBufferPointer(lowercase))
     }
 
-    /// Whether both texts are equal but for the case of letters.
+    /// Whether two byte strings are equal, ignoring ASCII case.
     package static func equalsIgnoringCase(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {
         guard left.count == right.count else { return false }
         for index in 0..<left.count where lowered(left[index]) != lowered(right[index]) { return false }
         return true
     }
 
-    /// The lower case of an ASCII letter; any other byte as it is.
+    /// Lowercases an ASCII letter and leaves other bytes unchanged.
     @inline(__always)
     static func lowered(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
 }

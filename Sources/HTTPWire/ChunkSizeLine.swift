@@ -7,12 +7,12 @@ package struct ChunkSizeLine: Equatable, Sendable {
     let size: UInt64
     /// The length of the line, its CRLF included.
     let length: Int
-    /// Whether it has neither extensions nor needless zeros nor white space.
+    /// Whether the line has no extensions, leading zeros or whitespace.
     let isCanonical: Bool
-    /// Whether it was understood although it breaks a rule.
+    /// Whether invalid syntax was tolerated.
     let isLoose: Bool
 
-    /// Leaves a line before its end.
+    /// Thrown when parsing cannot reach the end of the line.
     enum Stop: Error {
         case incomplete
         case failed(ChunkedError)
@@ -42,7 +42,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         while offset < end, ByteClass.isHexDigit(base[octet: offset]) {
             guard size <= .max &>> 4, offset < start + 16 || sender == .backend else { throw .failed(.malformedSize) }
             let byte = base[octet: offset]
-            // The low four bits of a digit are its value; those of a letter are one more than it is beyond nine.
+            // A digit's low four bits are its value; for a letter, add nine.
             size = size &<< 4 | UInt64(byte & 0xF &+ (byte &>> 6) &* 9)
             offset &+= 1
         }
@@ -69,7 +69,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         }
     }
 
-    /// The offset of the line feed behind a size and whatever extensions a backend has put there.
+    /// The offset of the LF that ends a backend's size line, skipping extensions without validation.
     private static func looseEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
         switch base[octet: start] {
         case Octet.space, Octet.tab, Octet.semicolon, Octet.carriageReturn, Octet.lineFeed: break
@@ -81,10 +81,9 @@ package struct ChunkSizeLine: Equatable, Sendable {
         return offset
     }
 
-    /// The offset of the CR behind `*( BWS ";" BWS token [ BWS "=" BWS ( token / quoted-string ) ] )`.
+    /// The offset of the CR after `*( BWS ";" BWS token [ BWS "=" BWS ( token / quoted-string ) ] )`.
     ///
-    /// White space (BWS) must not be sent and has to be understood (RFC 9110, section 5.6.3); some send it behind a size
-    /// without extensions, too.
+    /// Recipients must accept BWS (RFC 9110, section 5.6.3). Some senders also put it after a size without extensions.
     private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
         var offset = try blanksEnd(base, from: start, to: end)
         if base[octet: offset] == Octet.carriageReturn { return offset }
@@ -109,7 +108,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         }
     }
 
-    /// The offset behind spaces and tabs, of a byte that is there.
+    /// Returns the offset after any spaces and tabs; always less than `end`.
     private static func blanksEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
         var offset = start
         while offset < end, ByteClass.isBlank(base[octet: offset]) { offset += 1 }
@@ -117,7 +116,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         return offset
     }
 
-    /// The offset behind a token of at least one byte, of a byte that is there.
+    /// Returns the offset after a non-empty token; always less than `end`.
     private static func tokenEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
         var offset = start
         while offset < end, ByteClass.isToken(base[octet: offset]) { offset += 1 }
@@ -126,7 +125,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         return offset
     }
 
-    /// The offset behind the closing quote of a quoted string, of a byte that is there.
+    /// Returns the offset after a quoted string; always less than `end`.
     private static func quotedEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(Stop) -> Int {
         var offset = start
         while offset < end, base[octet: offset] != Octet.quote {

@@ -1,24 +1,28 @@
-/// What the next bytes of a chunked body are; every count is a number of bytes at the start of those handed in.
+/// Classifies the next bytes of a chunked body.
+///
+/// Each count is a number of bytes at the start of the input.
 package enum ChunkedEvent: Equatable, Sendable {
-    /// Framing in canonical form: forward it as it is to a receiver of chunks, skip it for any other.
+    /// Canonical framing: forward it if the output is chunked, otherwise skip it.
     case framing(Int)
     case data(Int)
-    /// A chunk-size line with extensions or needless zeros: skip it, and write `ChunkSizeLine` in its place for a receiver
-    /// of chunks.
+    /// A chunk-size line with extensions or leading zeros: skip it, and write a `ChunkSizeLine` if the output is
+    /// chunked.
     case replaced(Int, size: UInt64)
-    /// A line end or a trailer of a backend that breaks a rule: skip it, and write `line` in its place for a receiver of chunks.
+    /// A backend's malformed line ending or trailer: skip it, and write `line` if the output is chunked.
     case mended(Int, line: [UInt8])
     /// A trailer field that must not be forwarded: skip it.
     case drop(Int)
-    /// The empty line that ends the body: as `framing`. What follows it belongs to the next message.
+    /// The final empty line, handled like `framing`.
+    ///
+    /// Any further bytes belong to the next message.
     case end(Int)
-    /// A line is incomplete, or nothing is there: come again with the same bytes and more.
+    /// The input is empty or ends mid-line: call again with more bytes appended.
     case needMore
-    /// Not a chunked body; the connection cannot be used any more.
+    /// The chunked encoding is invalid and the connection cannot be reused.
     case failed(ChunkedError)
 }
 
-/// Why a chunked body was refused.
+/// The reason a chunked body was rejected.
 package enum ChunkedError: Error, Equatable, Sendable {
     /// A chunk's size is not 1 to 16 hexadecimal digits of at most 2^62, followed by CRLF or an extension.
     case malformedSize
@@ -29,10 +33,10 @@ package enum ChunkedError: Error, Equatable, Sendable {
     /// A chunk's data is not followed by CRLF.
     case missingLineEnd
     case malformedTrailer(HeadError)
-    /// The trailer section is longer than its limit or has more fields.
+    /// The trailer section exceeds its size or count limit.
     case trailersTooLarge
 
-    /// The reason in words, for logs.
+    /// A description for logs.
     package var reason: StaticString {
         switch self {
         case .malformedSize: "a chunk size is malformed"
@@ -45,17 +49,17 @@ package enum ChunkedError: Error, Equatable, Sendable {
     }
 }
 
-/// What becomes of a chunked body's trailer section.
+/// Limits and forwarding policy for the trailers of a chunked body.
 package struct TrailerRules: Sendable, BitwiseCopyable {
-    /// How long the section may be.
+    /// The size and count limits of the trailer section.
     package var limits = HeadLimits(headerSize: 8192, headerFields: 64)
-    /// Whether no receiver takes a trailer for a field of the head, as it is in HTTP/2: then each may go on.
+    /// Whether the receiver cannot mistake trailers for headers, as in HTTP/2, so that all can be forwarded.
     package var areApart = false
 
-    /// The rules for a section that nothing is known about.
+    /// Creates the default rules.
     package init() {}
 
-    /// The rules for one that has come through a node and goes on in HTTP/2.
+    /// The rules for trailers that the proxy has already processed and is sending over HTTP/2.
     package static var written: TrailerRules {
         var rules = TrailerRules()
         rules.limits = HeadLimits(headerSize: 1 << 20, headerFields: 1_000)
@@ -64,11 +68,11 @@ package struct TrailerRules: Sendable, BitwiseCopyable {
     }
 }
 
-/// Finds its way through a chunked body by RFC 9112, section 7.1: strictly through a client's, and through a backend's as nginx
-/// and HAProxy do.
+/// Decodes a chunked body (RFC 9112, section 7.1): strictly for clients, and leniently for backends, like nginx and
+/// HAProxy.
 ///
-/// It copies nothing: it names slices of the bytes handed in. The caller loops, consumes what each event names, and keeps
-/// the rest; only a line that is incomplete need be kept, and lines have limits.
+/// The decoder is zero-copy: events describe slices of the input, which the caller consumes in a loop. Only an
+/// incomplete line must be buffered, and line lengths are bounded.
 package struct ChunkedDecoder: Sendable {
     /// The longest chunk-size line, its CRLF included, in bytes: extensions have no known use.
     package static let sizeLineMax = 256
@@ -76,20 +80,22 @@ package struct ChunkedDecoder: Sendable {
     private enum State {
         /// Before a chunk-size line; goes to `data`, or to `trailers` after the last chunk.
         case size
-        /// Within a chunk, so many bytes before its end; goes to `dataEnd`.
+        /// Inside a chunk, with the number of bytes remaining; goes to `dataEnd`.
         case data(UInt64)
-        /// Before the CRLF behind a chunk's data; goes to `size`.
+        /// Before the CRLF after a chunk's data; goes to `size`.
         case dataEnd
-        /// Behind the last chunk; goes to `ended`.
+        /// After the last chunk; goes to `ended`.
         case trailers
         case ended
     }
 
     private var state = State.size
     private let sender: Sender
-    /// What becomes of trailers; once some have come, the limits in it are what is left of them.
+    /// The trailer policy.
+    ///
+    /// Its limits count down as trailers arrive.
     package var trailers = TrailerRules()
-    /// Whether another reader might have found another end of the body.
+    /// Whether invalid framing was tolerated, so another parser might end the body elsewhere.
     package private(set) var isLoose = false
 
     /// A decoder at the start of a body.
@@ -97,18 +103,16 @@ package struct ChunkedDecoder: Sendable {
         self.sender = sender
     }
 
-    /// Whether the end of the body was met.
+    /// Whether the end of the body has been reached.
     package var hasEnded: Bool { if case .ended = state { true } else { false } }
 
-    /// Whether what comes next is a line of the trailer section, or its end.
+    /// Whether the decoder is in the trailer section.
     package var isInTrailers: Bool { if case .trailers = state { true } else { false } }
 
-    /// Names the next slice of the body.
+    /// Decodes the next slice of the body.
     ///
-    /// The caller consumes as many bytes as the event says, and calls again with what follows.
-    ///
-    /// `hopNames`: Names of trailers that end with this hop, such as those in the head's Connection field (RFC 9110, section
-    /// 7.6.1).
+    /// The caller consumes the event's byte count and calls again with the rest. `hopNames` lists hop-by-hop trailers
+    /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
     package mutating func next(_ bytes: UnsafeRawBufferPointer, hopNames: FieldNames = FieldNames()) -> ChunkedEvent {
         if case .ended = state { return .end(0) }
         guard let base = bytes.baseAddress, bytes.count > 0 else { return .needMore }
@@ -160,7 +164,7 @@ package struct ChunkedDecoder: Sendable {
                 return .end(scanner.position)
             }
             let field = try scanner.fieldLine()
-            // Whether a backend goes on with it in the next line.
+            // Check whether the backend folds the value onto the next line.
             if sender == .backend {
                 guard scanner.position < end else { throw .incomplete }
                 if ByteClass.isBlank(base[octet: scanner.position]) { throw .failed(.foldedLine) }
@@ -184,19 +188,19 @@ package struct ChunkedDecoder: Sendable {
         count >= trailers.limits.headerSize ? .failed(.trailersTooLarge) : .needMore
     }
 
-    /// Counts a line of so many bytes.
+    /// Counts a trailer line against the limits.
     private mutating func take(_ count: Int) {
         trailers.limits.headerFields -= 1
         trailers.limits.headerSize -= count
     }
 
-    /// Whether a trailer of the given name goes on.
+    /// Whether a trailer with this name may be forwarded.
     private func mayPass(_ name: UnsafeRawBufferPointer, _ hopNames: FieldNames) -> Bool {
         if hopNames.contains(name) { return false }
         return trailers.areApart ? !TrailerField.belongsToConnection(name) : TrailerField.mayBeForwarded(name)
     }
 
-    /// Reads a line of a backend that breaks a rule; nil when it is not all there.
+    /// Parses a backend's malformed trailer line; nil if it is incomplete.
     private mutating func looseTrailerLine(
         _ bytes: UnsafeRawBufferPointer,
         _ hopNames: FieldNames

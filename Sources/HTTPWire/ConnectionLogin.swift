@@ -1,8 +1,8 @@
-/// Logins that count for a connection and not for a request: by NTLM, and with many servers by Negotiate (RFC 4559).
+/// Connection-oriented authentication: NTLM and, on many servers, Negotiate (RFC 4559).
 ///
-/// Whatever comes over the connection afterwards is taken for that user's.
+/// The server attributes all later requests on the connection to the authenticated user.
 enum ConnectionLogin {
-    /// Whether credentials, or a challenge, begin with the name of such a scheme.
+    /// Whether credentials or a challenge use the NTLM or Negotiate scheme.
     static func isMeant(by value: UnsafeRawBufferPointer) -> Bool {
         let scheme = value.drop(while: ByteClass.isBlank).prefix(while: ByteClass.isToken)
         let name = UnsafeRawBufferPointer(rebasing: scheme)
@@ -11,7 +11,7 @@ enum ConnectionLogin {
 }
 
 extension HeadParser {
-    /// Whether the last response, a 401 or 407, offers a login that counts for its connection.
+    /// Whether the last parsed response, a 401 or 407, offers connection-oriented authentication.
     package func offersConnectionLogin(in bytes: UnsafeRawBufferPointer) -> Bool {
         let challenges = list(of: response.status == 407 ? "proxy-authenticate" : "www-authenticate", in: bytes)
         return challenges.withUnsafeBytes { challenges in

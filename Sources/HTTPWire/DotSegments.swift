@@ -1,7 +1,7 @@
-/// The segments `.` and `..` of a request's path.
+/// Resolves `.` and `..` segments in a request path (RFC 3986 section 5.2.4).
 ///
-/// Those between two slashes, written plainly or as `%2e`, mean the same to every reader, so the node can resolve them (RFC 3986
-/// section 5.2.4). Other spellings are left for ``RequestPath`` to refuse.
+/// Only unambiguous segments are resolved: those between two slashes, literal or encoded as `%2e`. ``RequestPath``
+/// rejects other spellings.
 package enum DotSegments {
     /// Whether a path has segments that can be resolved.
     package static func occur(in path: UnsafeRawBufferPointer) -> Bool {
@@ -18,15 +18,14 @@ package enum DotSegments {
         return false
     }
 
-    /// Writes a path without them.
+    /// Writes the path with its dot segments removed.
     ///
-    /// The result never begins with two slashes, plain or escaped, because of what was taken out: many readers take what follows
-    /// them for a host.
+    /// Removal never produces two leading slashes, literal or encoded, because many parsers read that as a host.
     ///
     /// - Parameters:
-    ///   - path: Begins with a slash.
-    ///   - target: At least as long.
-    /// - Returns: How many bytes were written; nil for a path that would begin with an escaped second slash.
+    ///   - path: A path that begins with a slash.
+    ///   - target: A buffer at least as long as `path`.
+    /// - Returns: The number of bytes written, or nil if the result would begin with an encoded second slash.
     package static func resolve(
         _ path: UnsafeRawBufferPointer,
         into target: UnsafeMutableRawBufferPointer
@@ -85,7 +84,7 @@ package enum DotSegments {
         return dots < 3 ? dots : 0
     }
 
-    /// Whether a segment begins with what some readers take for a slash.
+    /// Whether a segment begins with a backslash or an encoded slash or backslash.
     private static func beginsWithHiddenSlash(_ path: UnsafeRawBufferPointer, _ start: Int, _ end: Int) -> Bool {
         guard start < end else { return false }
         if path[start] == Octet.backslash { return true }

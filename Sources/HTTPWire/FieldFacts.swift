@@ -1,25 +1,27 @@
-/// Facts from the fields of a head that decide on framing and on whether the connection is kept, gathered line by line.
+/// Framing and keep-alive information collected while parsing headers.
 struct FieldFacts {
-    /// The most options of Connection that may name fields: each costs a comparison with every field.
+    /// The maximum number of header names in Connection.
+    ///
+    /// Each one is compared with every header.
     static let connectionOptionsMax = 32
-    /// The longest body: far above any real one, and far enough below 2^64 for sums to be safe.
+    /// The maximum Content-Length: above any real body, and low enough that sums cannot overflow.
     static let contentLengthMax: UInt64 = 1 << 62
 
-    /// The value of all Content-Length fields; meaningful when `hasContentLength`.
+    /// The Content-Length value; valid only if `hasContentLength`.
     var contentLength: UInt64 = 0
     var hasContentLength = false
-    /// Whether Content-Length is one field with one number and no needless zeros, so that it can be copied as it is.
+    /// Whether Content-Length is a single number without leading zeros and can be copied verbatim.
     var contentLengthIsCanonical = true
-    /// Number of codings in all Transfer-Encoding fields.
+    /// The number of codings in all Transfer-Encoding headers.
     var transferCodings = 0
-    /// Number of those that are `chunked`.
+    /// The number of `chunked` codings.
     var chunkedCodings = 0
-    /// Whether the last one is `chunked`.
+    /// Whether the last coding is `chunked`.
     var endsChunked = false
     var saysClose = false
     var saysKeepAlive = false
     var saysUpgrade = false
-    /// Number of entries in the table of Connection options that name fields.
+    /// The number of header names listed in Connection.
     var connectionOptions = 0
     var hostIndex = -1
     var hasUpgradeField = false
@@ -29,7 +31,7 @@ struct FieldFacts {
     var hasLoopField = false
     var maxForwardsIndex = -1
 
-    /// Takes note of a Content-Length value: `1*DIGIT`, or a list of the same number (RFC 9112, section 6.3).
+    /// Parses Content-Length: `1*DIGIT`, or a list of identical numbers (RFC 9112, section 6.3).
     @inline(__always)
     mutating func noteContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadStop) {
         var offset = value.offset
@@ -38,7 +40,7 @@ struct FieldFacts {
             let start = offset
             var length: UInt64 = 0
             while offset < end, ByteClass.isDigit(base[octet: offset]) {
-                // What passes here stays below 2^62 + 10, far from overflow.
+                // This check keeps the value below 2^62 + 10, so it cannot overflow.
                 guard length <= Self.contentLengthMax / 10 else { throw .failed(.malformedContentLength) }
                 length = length &* 10 &+ UInt64(base[octet: offset] &- Octet.zero)
                 offset &+= 1
@@ -56,7 +58,9 @@ struct FieldFacts {
         }
     }
 
-    /// Takes note of the codings of a Transfer-Encoding value; lists with empty members or parameters are malformed.
+    /// Parses Transfer-Encoding.
+    ///
+    /// Empty list members and parameters are rejected.
     @inline(__always)
     mutating func noteTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadStop) {
         var offset = value.offset
@@ -74,7 +78,7 @@ struct FieldFacts {
         }
     }
 
-    /// Takes note of the options of a Connection value; those that may name fields go into `options`.
+    /// Parses Connection, storing options that may be header names in `options`.
     @inline(__always)
     mutating func noteConnection(
         _ base: UnsafeRawPointer,
@@ -104,7 +108,9 @@ struct FieldFacts {
         }
     }
 
-    /// Moves over a comma and the white space around it, and says whether there was one.
+    /// Skips a comma and surrounding whitespace.
+    ///
+    /// Returns false if there is no comma.
     @inline(__always)
     private func skipComma(_ base: UnsafeRawPointer, _ offset: inout Int, _ end: Int) -> Bool {
         while offset < end, ByteClass.isBlank(base[octet: offset]) { offset &+= 1 }

@@ -1,10 +1,10 @@
-/// Names of header fields as many applications compare them: capitals make no difference, and an underscore or a dot is as good as a hyphen.
+/// A set of header names that ignores case and treats `_` and `.` as `-`, as many applications do.
 package struct FieldNames: Sendable {
-    /// In lower case, with hyphens for underscores and dots.
+    /// The normalized names: lowercase, with `_` and `.` replaced by `-`.
     private let names: [[UInt8]]
     private let lengths: NameLengths
 
-    /// Names in any spelling.
+    /// Creates a set, normalizing the names.
     package init(_ names: some Sequence<some Sequence<UInt8>>) {
         self.names = names.map { $0.map(Self.folded) }
         self.lengths = NameLengths(self.names)
@@ -38,16 +38,18 @@ package struct FieldNames: Sendable {
     }
 }
 
-/// The lengths that some names have, by which most others are ruled out without a comparison.
+/// A bitmap of name lengths that rules out most non-members without comparing bytes.
 struct NameLengths: Sendable {
-    /// A bit for each length, the highest for all longer ones.
+    /// One bit per length.
+    ///
+    /// The highest bit covers all longer names.
     private var bits: UInt64 = 0
 
     init(_ names: [[UInt8]] = []) {
         for name in names where !name.isEmpty { self.bits |= Self.bit(name.count) }
     }
 
-    /// False where none of the names is so long.
+    /// Returns false if no name has this length.
     func mayContain(_ count: Int) -> Bool { self.bits & Self.bit(count) != 0 }
 
     private static func bit(_ length: Int) -> UInt64 { 1 &<< UInt64(truncatingIfNeeded: min(length, 63)) }

@@ -1,31 +1,31 @@
-/// What a route changes in the fields of a head, prepared so that the head is still written in one pass.
+/// A route's header edits, precompiled so that the head is still written in one pass.
 ///
-/// Fields that frame a message or belong to one connection are written elsewhere: their names must not be given.
+/// Must not include framing or hop-by-hop headers, which are written elsewhere.
 package final class HeadChanges: Sendable {
-    /// Names of fields that are left out, in lower case.
+    /// The lowercase names of headers to remove.
     private let dropped: [[UInt8]]
     private let lengths: NameLengths
-    /// Whether all fields are left out that do not frame the message.
+    /// Whether to remove all headers except framing headers.
     private let dropsAll: Bool
-    /// Those of the names that have a ``KnownField``.
+    /// The removed names that have a ``KnownField``.
     let droppedKnown: KnownFieldSet
-    /// Whether they change Strict-Transport-Security, which then only the route decides on.
+    /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
     package let concernStrictTransport: Bool
-    /// Whether they change Date.
+    /// Whether the edits touch Date.
     package let concernsDate: Bool
-    /// Whole lines that are written behind the others.
+    /// Serialized header lines to append.
     let lines: [UInt8]
 
-    /// Changes of fields.
+    /// Creates header edits.
     ///
     /// - Parameters:
-    ///   - dropped: Names of fields that are left out, in any case; `*` for all.
-    ///   - lines: Fields that are written behind all others; neither names nor values hold CR or LF.
+    ///   - dropped: Header names to remove, case-insensitive; `*` removes all.
+    ///   - lines: Headers to append. Names and values must not contain CR or LF.
     package convenience init(dropped: [String], lines: [(name: String, value: String)]) {
         self.init(dropped: dropped, lines: lines.map { ($0.name, Array($0.value.utf8)) }, behind: nil)
     }
 
-    /// `first`: Changes whose lines come before.
+    /// Creates edits whose appended lines follow those of `first`.
     private init(dropped: [String], lines: [(name: String, value: [UInt8])], behind first: HeadChanges?) {
         self.dropped = dropped.map { Array($0.lowercased().utf8) }
         var known = KnownFieldSet()
@@ -37,7 +37,7 @@ package final class HeadChanges: Sendable {
         }
         self.lengths = NameLengths(self.dropped)
         self.dropsAll = self.dropped.contains([UInt8(ascii: "*")])
-        // The node writes this one anew where it has a cookie of its own.
+        // Cookie is rewritten separately when the proxy uses a cookie of its own.
         if self.dropsAll { known.insert(.cookie) }
         self.droppedKnown = known
         let names = dropped + lines.map(\.name)
@@ -47,7 +47,7 @@ package final class HeadChanges: Sendable {
         self.lines = (first?.lines ?? []) + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
     }
 
-    /// The same fields left out, and other lines written.
+    /// Copies `changes`, replacing its appended lines.
     package init(_ changes: HeadChanges, lines: [UInt8]) {
         self.dropped = changes.dropped
         self.lengths = changes.lengths
@@ -58,7 +58,7 @@ package final class HeadChanges: Sendable {
         self.lines = lines
     }
 
-    /// Two changes, one behind the other.
+    /// Concatenates two sets of edits.
     fileprivate init(_ first: HeadChanges, _ second: HeadChanges) {
         self.dropped = first.dropped + second.dropped
         self.lengths = NameLengths(self.dropped)
@@ -69,12 +69,12 @@ package final class HeadChanges: Sendable {
         self.lines = first.lines + second.lines
     }
 
-    /// Some changes with others behind them.
+    /// Extends existing edits.
     ///
     /// - Parameters:
-    ///   - changes: The first; nil for none.
-    ///   - dropped: Names of further fields that are left out, in any case.
-    ///   - lines: Fields that are written behind all others; neither names nor values hold CR or LF.
+    ///   - changes: The existing edits, if any.
+    ///   - dropped: More header names to remove, case-insensitive.
+    ///   - lines: Headers to append. Names and values must not contain CR or LF.
     package convenience init(
         _ changes: HeadChanges?,
         dropping dropped: [String],
@@ -84,7 +84,7 @@ package final class HeadChanges: Sendable {
         self.init(dropped: before + dropped, lines: lines, behind: changes)
     }
 
-    /// Whether the field of a head is left out.
+    /// Whether a header is removed.
     func drops(_ field: HeaderField, of base: UnsafeRawPointer) -> Bool {
         let name = field.name
         if self.dropsAll { return ![.host, .contentLength, .expect, .cdnLoop].contains(field.known) }
@@ -96,7 +96,7 @@ package final class HeadChanges: Sendable {
         return false
     }
 
-    /// Whether they leave out the fields of a name, given in any case, and write one of their own.
+    /// Whether the edits both remove and add the named header (case-insensitive).
     func replaces(_ name: String) -> Bool {
         let name = Array(name.lowercased().utf8)
         guard self.dropped.contains(name) else { return false }
@@ -106,39 +106,43 @@ package final class HeadChanges: Sendable {
     }
 }
 
-/// Another path in the place of a request's, or of the prefix of it that a route matched.
+/// Replaces a request's whole path, or the prefix that the route matched.
 package struct PathRewrite: Sendable {
     private let replacement: [UInt8]
-    /// How many bytes of the path, in its compared form, are replaced; nil for all of it.
+    /// The number of bytes of the normalized path to replace; nil for the whole path.
     private let matched: Int?
 
-    /// A path in the place of the whole one; it begins with `/`.
+    /// Replaces the whole path with `path`, which begins with `/`.
     package init(whole path: String) {
         self.replacement = Array(path.utf8)
         self.matched = nil
     }
 
-    /// A prefix in the place of another; both begin with `/` and do not end in it, but for `/` itself.
+    /// Replaces one prefix with another.
+    ///
+    /// Both begin with `/` and, except for `/` itself, have no trailing slash.
     package init(prefix: String, replacing matched: String) {
         self.replacement = prefix == "/" ? [] : Array(prefix.utf8)
         self.matched = RequestPath.comparedPrefix(matched).count
     }
 
-    /// The new prefix, without a final slash; nil where the whole path is replaced.
+    /// The new prefix without a trailing slash; nil if the whole path is replaced.
     var prefix: [UInt8]? { self.matched == nil ? nil : self.replacement }
 
-    /// The most bytes that a path gains.
+    /// The maximum number of bytes added to a path.
     var growth: Int { self.replacement.count + 1 }
 
-    /// Hands the pieces of the new path to `write`, in order; an empty `path` counts as `/`.
+    /// Calls `write` with each slice of the new path, in order.
+    ///
+    /// An empty `path` is treated as `/`.
     package func pieces(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         self.replacement.withUnsafeBytes { if !$0.isEmpty { write($0) } }
         guard let matched = self.matched else { return }
-        // The prefix may have been written with escapes or with more slashes.
+        // The raw prefix may contain percent-encoding or repeated slashes.
         var reader = RequestPath(path)
         for _ in 0..<matched { _ = reader.next() }
         var rest = UnsafeRawBufferPointer(rebasing: path[reader.position...])
-        // Some readers take a backslash for a slash, and take what follows two slashes at the beginning for a host.
+        // Some parsers treat a backslash as a slash, and read a leading `//` as the start of a host.
         let isBackslashed = rest.first == Octet.backslash
         if self.replacement.isEmpty || isBackslashed {
             rest = UnsafeRawBufferPointer(rebasing: rest.drop(while: RequestPath.isSlash))
@@ -151,20 +155,24 @@ package struct PathRewrite: Sendable {
     }
 }
 
-/// What a route changes in a request on its way to the backend.
+/// The changes that a route makes to a request before forwarding it.
 package final class RequestChanges: Sendable {
-    /// Changes of fields; nil for none.
+    /// The header edits, if any.
     let fields: HeadChanges?
-    /// The Host field's value; empty for the client's.
+    /// The new Host value; empty keeps the client's.
     let host: [UInt8]
-    /// The path's change; nil for none.
+    /// The path rewrite, if any.
     let path: PathRewrite?
-    /// The prefix that this removes from the path, for X-Forwarded-Prefix; empty for none.
+    /// The stripped path prefix, for X-Forwarded-Prefix; may be empty.
     let prefix: [UInt8]
-    /// Another query, which is empty for none; nil for the client's.
+    /// The new query.
+    ///
+    /// Empty removes the query and nil keeps the client's.
     let query: [UInt8]?
 
-    /// Changes of a request; `host` must be a valid value of Host.
+    /// Creates request changes.
+    ///
+    /// `host` must be a valid Host value.
     package init(
         fields: HeadChanges?,
         host: String?,
@@ -179,7 +187,7 @@ package final class RequestChanges: Sendable {
         self.query = query
     }
 
-    /// Some changes with others of fields behind them.
+    /// Appends header edits to existing changes.
     package init(_ changes: RequestChanges?, followedBy fields: HeadChanges) {
         self.fields = changes?.fields.map { HeadChanges($0, fields) } ?? fields
         self.host = changes?.host ?? []
@@ -188,12 +196,12 @@ package final class RequestChanges: Sendable {
         self.query = changes?.query
     }
 
-    /// Whether they replace the fields of a name, given in any case.
+    /// Whether the named header (case-insensitive) is replaced.
     package func replaces(_ name: String) -> Bool { self.fields?.replaces(name) == true }
 
-    /// The path of a file that they make of the client's.
+    /// Applies the path rewrite to get a static file path.
     ///
-    /// It is empty for a whole folder that was asked for without a slash at its end.
+    /// The result is empty if the root directory was requested without a trailing slash.
     package func filePath(for path: UnsafeRawBufferPointer) -> [UInt8] {
         guard let rewrite = self.path else { return Array(path) }
         var changed: [UInt8] = []
@@ -202,7 +210,7 @@ package final class RequestChanges: Sendable {
         return isWhole && path.last.map(RequestPath.isSlash) == false ? [] : changed
     }
 
-    /// The most bytes that they add to a head.
+    /// The maximum number of bytes added to a head.
     var growth: Int {
         (self.fields?.lines.count ?? 0) + self.host.count + (self.path?.growth ?? 0) + self.prefix.count
             + (self.query?.count ?? 0) + 16

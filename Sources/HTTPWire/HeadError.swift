@@ -1,4 +1,6 @@
-/// Why a head was refused; `reason` says in words what each case means.
+/// The reason a message head was rejected.
+///
+/// `reason` describes each case.
 package enum HeadError: Error, Equatable, Sendable, CaseIterable {
     case emptyLinesBeforeRequest
     case malformedMethod
@@ -29,9 +31,9 @@ package enum HeadError: Error, Equatable, Sendable, CaseIterable {
     case transferCodingUnsupported
     case versionUnsupported
 
-    /// The status that answers a request refused so: 400, 414, 431, 501 or 505.
+    /// The status for a request rejected with this error: 400, 414, 431, 501 or 505.
     ///
-    /// A response refused for any of these reasons is the backend's fault: 502.
+    /// The same errors in a backend response result in 502.
     package var status: Int {
         switch self {
         case .targetTooLong: 414
@@ -42,7 +44,7 @@ package enum HeadError: Error, Equatable, Sendable, CaseIterable {
         }
     }
 
-    /// The reason in words, for logs.
+    /// A description for logs.
     package var reason: StaticString {
         switch self {
         case .emptyLinesBeforeRequest: "more than two empty lines before the request line"
@@ -54,22 +56,22 @@ package enum HeadError: Error, Equatable, Sendable, CaseIterable {
         case .bareLineFeed: "a line feed without a carriage return"
         case .bareCarriageReturn: "a carriage return without a line feed"
         case .foldedLine: "a line begins with white space"
-        case .malformedFieldName: "a field name is empty or not a token"
-        case .spaceBeforeColon: "white space between a field name and its colon"
-        case .malformedFieldValue: "a control character in a field value"
-        case .missingHost: "no Host field"
-        case .severalHosts: "several Host fields"
+        case .malformedFieldName: "invalid header name"
+        case .spaceBeforeColon: "whitespace between header name and colon"
+        case .malformedFieldValue: "control character in header value"
+        case .missingHost: "missing Host header"
+        case .severalHosts: "duplicate Host header"
         case .malformedHost: "the host is malformed"
         case .malformedContentLength: "Content-Length is not a number in range"
         case .differingContentLengths: "differing Content-Length values"
         case .contentLengthWithTransferEncoding: "both Content-Length and Transfer-Encoding"
-        case .malformedTransferEncoding: "Transfer-Encoding does not end with one chunked"
+        case .malformedTransferEncoding: "Transfer-Encoding must end with a single chunked coding"
         case .transferEncodingInHTTP10: "Transfer-Encoding in an HTTP/1.0 message"
-        case .malformedConnection: "the Connection field is malformed"
-        case .tooManyConnectionOptions: "the Connection field names too many fields"
-        case .headTooLarge: "the head is longer than the limit"
-        case .targetTooLong: "the request target is longer than the limit of a head"
-        case .tooManyFields: "more header fields than the limit"
+        case .malformedConnection: "malformed Connection header"
+        case .tooManyConnectionOptions: "too many options in Connection header"
+        case .headTooLarge: "headers too large"
+        case .targetTooLong: "request target too long"
+        case .tooManyFields: "too many headers"
         case .connectUnsupported: "the CONNECT method is not supported"
         case .transferCodingUnsupported: "a transfer coding other than chunked is not supported"
         case .versionUnsupported: "the major protocol version is not 1"
@@ -79,15 +81,15 @@ package enum HeadError: Error, Equatable, Sendable, CaseIterable {
 
 /// The result of parsing a head.
 package enum HeadOutcome: Equatable, Sendable {
-    /// No error so far, and no end: come back with more bytes.
+    /// The input is valid so far, but more bytes are needed.
     case incomplete
-    /// A whole head of `length` bytes, empty lines before it and the one at its end included.
+    /// A complete head of `length` bytes, including leading empty lines and the final one.
     case complete(length: Int)
-    /// Refused; what follows on the connection cannot be trusted.
+    /// The head is invalid, and further bytes on the connection cannot be trusted.
     case failed(HeadError)
 }
 
-/// Leaves the scan of a head before its end.
+/// Thrown when the scanner cannot reach the end of a head.
 enum HeadStop: Error {
     case incomplete
     case failed(HeadError)

@@ -1,8 +1,8 @@
-/// The section of field lines, common to requests and responses.
+/// Header parsing shared by requests and responses.
 extension HeadParser {
-    /// Moves over the field lines and the empty line behind them; fills the table and gathers the facts.
+    /// Parses the header lines and the final empty line, filling the header table and `summary`.
     ///
-    /// - Returns: the number of fields.
+    /// - Returns: The number of headers.
     @inline(__always)
     func scanFields(
         _ caller: inout HeadScanner,
@@ -45,12 +45,12 @@ extension HeadParser {
         return count
     }
 
-    /// How the scan ended, in terms of what the caller handed in.
+    /// Converts a scanner interruption to a parse result.
     @inline(__always)
     func outcome(of stop: HeadStop, available: Int, limits: HeadLimits) -> HeadOutcome {
         switch stop {
         case .failed(let error): .failed(error)
-        // The scan goes no further than the limit: what is incomplete there is too long.
+        // Scanning stops at the size limit, so a head that is still incomplete there is too large.
         case .incomplete: available >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
         }
     }

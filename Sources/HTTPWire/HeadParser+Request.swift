@@ -1,9 +1,9 @@
-/// Requests (RFC 9112, sections 2 to 6).
+/// Request parsing (RFC 9112, sections 2 to 6).
 extension HeadParser {
-    /// Parses the head of a request at the start of `bytes`, empty lines before it included.
+    /// Parses a request head at the start of `bytes`, skipping leading empty lines.
     ///
-    /// Call it again with the same bytes and more after `.incomplete`; see `HeadProgress`. `request` and the fields hold
-    /// anything unless the outcome is `.complete`.
+    /// After `.incomplete`, call again with more bytes appended; see `HeadProgress`. `request` and the headers are
+    /// valid only after `.complete`.
     package func parseRequest(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> HeadOutcome {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserve(limits.headerFields)
@@ -31,13 +31,13 @@ extension HeadParser {
         }
     }
 
-    /// Whether the first bytes of a request end within its target, or right behind it.
+    /// Whether the bytes end inside or just after the request target.
     private func endsInTarget(_ bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
         let line = bytes.drop { $0 == Octet.carriageReturn || $0 == Octet.lineFeed }
         return line.contains(Octet.space) && !line.contains(Octet.lineFeed)
     }
 
-    /// Draws the conclusions from the whole head.
+    /// Derives the host, framing and keep-alive state from the parsed headers.
     @inline(__always)
     private func finish(_ head: inout RequestHead, _ facts: FieldFacts, _ base: UnsafeRawPointer) throws(HeadStop) {
         let isHTTP11 = head.minorVersion != 0
@@ -55,8 +55,9 @@ extension HeadParser {
         head.logsInConnection = facts.logsInConnection
     }
 
-    /// One Host at most, one at least from HTTP/1.1 on; the authority of an absolute form goes before it
-    /// (RFC 9112, section 3.2.2).
+    /// Validates Host: at most one, and required in HTTP/1.1.
+    ///
+    /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
     private func finishHost(_ head: inout RequestHead, _ facts: FieldFacts, _ base: UnsafeRawPointer) throws(HeadStop) {
         guard facts.hostIndex >= 0 else {
@@ -73,7 +74,7 @@ extension HeadParser {
         }
     }
 
-    /// A request may be chunked and nothing else (RFC 9112, sections 6.1 and 6.3).
+    /// Accepts only `chunked` as a request's transfer coding (RFC 9112, sections 6.1 and 6.3).
     @inline(never)
     private func checkTransferEncoding(_ facts: FieldFacts, isHTTP11: Bool) throws(HeadStop) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }

@@ -1,9 +1,11 @@
-/// Responses (RFC 9112, sections 4 and 6).
+/// Response parsing (RFC 9112, sections 4 and 6).
 extension HeadParser {
-    /// Parses the head of a response at the start of `bytes`; the method of its request decides whether a body follows.
+    /// Parses a response head at the start of `bytes`.
     ///
-    /// Call it again with the same bytes and more after `.incomplete`; see `HeadProgress`. `response` and the fields hold
-    /// anything unless the outcome is `.complete`. Interim responses (1xx) are heads of their own.
+    /// `requestMethod` determines whether a body follows.
+    ///
+    /// After `.incomplete`, call again with more bytes appended; see `HeadProgress`. `response` and the headers are
+    /// valid only after `.complete`. Each interim (1xx) response is a separate head.
     package func parseResponse(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
@@ -31,7 +33,9 @@ extension HeadParser {
         }
     }
 
-    /// Moves over `VERSION SP 3DIGIT [SP REASON] CRLF`; the space before an empty reason may be missing.
+    /// Parses `VERSION SP 3DIGIT [SP REASON] CRLF`.
+    ///
+    /// The space before an empty reason is optional.
     @inline(__always)
     private func statusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadStop) {
         head.minorVersion = try scanner.version(orElse: .malformedStatusLine)
@@ -56,7 +60,7 @@ extension HeadParser {
         try scanner.lineEnd(orElse: .malformedStatusLine)
     }
 
-    /// Draws the conclusions from the whole head (RFC 9112, section 6.3).
+    /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
     private func finish(_ head: inout ResponseHead, _ facts: FieldFacts, _ method: Method) throws(HeadStop) {
         let isHTTP11 = head.minorVersion != 0
@@ -76,7 +80,9 @@ extension HeadParser {
         head.connectionNamesFields = facts.connectionOptions > 0
     }
 
-    /// A response may be chunked and nothing else: TE, which would allow more, is never sent to a backend.
+    /// Accepts only `chunked`.
+    ///
+    /// Other codings would require TE, which is never sent to backends.
     @inline(never)
     private func checkTransferEncoding(_ facts: FieldFacts, isHTTP11: Bool) throws(HeadStop) {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }

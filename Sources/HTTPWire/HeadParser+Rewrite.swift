@@ -1,13 +1,17 @@
-/// What rewriting requests and rewriting responses have in common: lines that stay are copied in runs.
+/// Shared code for rewriting requests and responses.
+///
+/// Adjacent unchanged lines are copied together.
 extension HeadParser {
-    /// The fields that belong to one connection, and Transfer-Encoding, which is written anew.
+    /// The hop-by-hop headers, plus Transfer-Encoding, which is regenerated.
     @inline(__always)
     static var hopByHop: KnownFieldSet {
         KnownFieldSet(.connection, .keepAlive, .proxyConnection, .te, .upgrade, .transferEncoding)
     }
 
-    /// Copies the last head from `start`, in or before its first field, up to its empty line, without the dropped lines
-    /// and those that `changes` leave out; the lines that these add come last.
+    /// Copies the last parsed head from `start` up to its empty line, omitting `dropped` headers and applying
+    /// `changes`.
+    ///
+    /// `start` is at or before the first header. Added headers come last.
     @inline(__always)
     func copyFields(
         _ writer: inout ByteWriter,
@@ -31,22 +35,22 @@ extension HeadParser {
         if let changes { changes.lines.withUnsafeBytes { writer.write($0) } }
     }
 
-    /// Whether Connection names a field, or a route's changes leave it out.
+    /// Whether a header is listed in Connection or removed by the route.
     @inline(never)
     private func isLeftOut(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeadChanges?) -> Bool {
         if isNamedByConnection(index, base) { return true }
         return changes?.drops(results.pointee.fields[index], of: base) ?? false
     }
 
-    /// The names in the last head's Connection fields that may be those of fields.
+    /// The header names listed in the last parsed head's Connection headers.
     package func connectionNames(in bytes: UnsafeRawBufferPointer) -> FieldNames {
         FieldNames((0..<results.pointee.facts.connectionOptions).map { connectionOptions[$0].slice(of: bytes) })
     }
 
-    /// Whether Connection names a field, and may do so: fields for framing, routing and expectations never belong to one hop
-    /// only.
+    /// Whether Connection marks a header as hop-by-hop.
     ///
-    /// Neither do fields about the client: some proxies pass a client's Connection on, and that must not remove what they add.
+    /// Framing, routing and Expect headers are exempt. So are forwarding headers: some proxies pass a client's
+    /// Connection through, which must not strip the headers they add.
     @inline(never)
     func isNamedByConnection(_ index: Int, _ base: UnsafeRawPointer) -> Bool {
         let field = results.pointee.fields[index]

@@ -1,27 +1,29 @@
-/// The changes to a request's head on its way to a backend; the memory must outlive the call that uses it.
+/// Parameters for rewriting a request head for a backend.
+///
+/// The buffers must outlive the call that uses them.
 package struct RequestRewrite {
     /// The client that sent the request.
     ///
-    /// Fields about clients are removed and written anew, but for those of a trusted proxy, to which this hop is appended.
+    /// Forwarding headers are replaced, unless they come from a trusted proxy; then this hop is appended.
     package var client: RequestClient
     /// The client's address: `203.0.113.7`, or IPv6 without brackets.
     package var clientAddress: UnsafeRawBufferPointer
-    /// The address of whoever sent the request: the client's own, or a trusted proxy's.
+    /// The address of the direct peer: the client or a trusted proxy.
     package var peerAddress: UnsafeRawBufferPointer
-    /// The host that a trusted proxy names by Forwarded; empty for none.
+    /// The host from a trusted proxy's Forwarded header; may be empty.
     package var forwardedHost = UnsafeRawBufferPointer(start: nil, count: 0)
     package var cookie = CookieEdit.none
-    /// The name of another cookie that is the node's own, and removed; empty for none.
+    /// The name of an additional proxy-owned cookie to remove; may be empty.
     package var ownCookie = UnsafeRawBufferPointer(start: nil, count: 0)
-    /// What is appended as Via, such as `1.1 apus`; empty for nothing.
+    /// The Via value to append, such as `1.1 apus`; may be empty.
     package var via: UnsafeRawBufferPointer
-    /// What is appended as CDN-Loop; nil for nothing.
+    /// The CDN-Loop token to append, if any.
     package var loopMark: LoopMark?
-    /// The value of `traceparent` in the place of the request's own; empty where that stays.
+    /// The new `traceparent` value; empty keeps the request's.
     package var traceParent = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Whether the request's `tracestate` is removed with its `traceparent`, since it does not belong to the new trace.
     package var dropsTraceState = false
-    /// The number that Max-Forwards has; nil where that stays.
+    /// The new Max-Forwards value; nil keeps the request's.
     package var maxForwards: UInt64?
     /// Host for an HTTP/1.0 request that has none.
     package var fallbackHost: UnsafeRawBufferPointer
@@ -29,12 +31,11 @@ package struct RequestRewrite {
     package var closeUpstream: Bool
     /// Whether Expect is removed, since the client was already told to send its body.
     package var dropsExpect = false
-    /// What the route changes; nil for nothing.
+    /// The route's changes, if any.
     package var changes: RequestChanges?
     /// The value of X-Forwarded-Client-Cert; empty for none.
     package var clientCertificate: UnsafeRawBufferPointer
 
-    /// All that a rewritten request adds.
     package init(
         client: RequestClient,
         clientAddress: UnsafeRawBufferPointer,
@@ -58,7 +59,7 @@ extension RequestRewrite {
         if case .none = self.cookie { !self.ownCookie.isEmpty } else { true }
     }
 
-    /// Fields of the request that go, since it gets another `traceparent`.
+    /// The headers to remove when `traceparent` is replaced.
     fileprivate var replacedTrace: KnownFieldSet {
         self.dropsTraceState ? KnownFieldSet(.traceParent, .traceState) : KnownFieldSet(.traceParent)
     }
@@ -75,20 +76,20 @@ extension HeadParser {
     package func requestRewriteBound(_ rewrite: RequestRewrite) -> Int {
         // 480 covers the names, separators and numbers that may be added, and a trace's context: together less than 410.
         let edited = rewrite.editsCookies ? headLength : 0
-        // An edited Cookie field may get a space behind each of its semicolons.
+        // An edited Cookie header may gain a space after each semicolon.
         return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count
             + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.via.count
             + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopMark?.length ?? 0) + 480
             + (rewrite.changes?.growth ?? 0)
     }
 
-    /// Writes the last request as an HTTP/1.1 request to a backend and returns its length in bytes.
+    /// Serializes the last parsed request as HTTP/1.1 for a backend and returns its length.
     ///
-    /// The target becomes origin form; what belongs to the client's connection goes (RFC 9110, section 7.6.1), framing is
-    /// made unambiguous, and X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop are set.
+    /// Converts the target to origin form, removes hop-by-hop headers (RFC 9110, section 7.6.1), normalizes framing,
+    /// and sets X-Forwarded-For, -Proto, -Host, -Port, X-Real-IP and CDN-Loop.
     ///
-    /// - Precondition: `bytes` are those of the last complete `parseRequest`, and `target` holds at least
-    ///   `requestRewriteBound` bytes.
+    /// - Precondition: `bytes` is the input of the last complete `parseRequest`, and `target` holds at least
+    ///   `rewrittenRequestSizeMax` bytes.
     package func writeRequest(
         _ bytes: UnsafeRawBufferPointer,
         _ rewrite: RequestRewrite,
@@ -108,7 +109,7 @@ extension HeadParser {
         let replacesHost = head.form == .absolute || !head.hasHost || hasOwnHost
         if replacesHost { dropped.insert(.host) }
         if !facts.contentLengthIsCanonical { dropped.insert(.contentLength) }
-        // An HTTP/1.0 client cannot be answered 100 (RFC 9110, section 10.1.1), so the backend must not be asked to.
+        // An HTTP/1.0 client cannot receive 100 Continue (RFC 9110, section 10.1.1), so do not request it.
         if head.minorVersion == 0 || rewrite.dropsExpect { dropped.insert(.expect) }
         if rewrite.maxForwards != nil { dropped.insert(.maxForwards) }
         let isTraced = !rewrite.traceParent.isEmpty
@@ -157,7 +158,9 @@ extension HeadParser {
         return writer.count
     }
 
-    /// Writes the request line, unless it can be copied together with the fields; returns where to copy from.
+    /// Writes the request line unless it can be copied with the headers.
+    ///
+    /// Returns the offset to copy from.
     @inline(__always)
     private func writeRequestLine(
         _ writer: inout ByteWriter,
@@ -176,7 +179,7 @@ extension HeadParser {
         writer.write(head.methodName, of: base)
         writer.write(" ")
         if head.path.isEmpty {
-            // An absolute form without a path asks OPTIONS of the server as a whole (RFC 9112, section 3.2.4).
+            // OPTIONS in absolute form without a path targets the whole server (RFC 9112, section 3.2.4).
             writer.write(head.method == .options && !head.hasQuery ? "*" : "/")
         }
         writer.write(base + head.path.offset, count: head.target.end &- head.path.offset)
@@ -184,7 +187,7 @@ extension HeadParser {
         return firstField
     }
 
-    /// Writes the request line with another path or query.
+    /// Writes the request line with a rewritten path or query.
     @inline(never)
     private func writeRequestLine(
         _ writer: inout ByteWriter,
@@ -210,7 +213,7 @@ extension HeadParser {
         writer.write(" HTTP/1.1\r\n")
     }
 
-    /// The same, without fields that a route changes, and where the client is a trusted proxy.
+    /// Writes the forwarding headers on the slow path: the route edits headers or the peer is a trusted proxy.
     @inline(never)
     private func writeForwarded(
         _ writer: inout ByteWriter,
@@ -222,7 +225,7 @@ extension HeadParser {
         if !dropped.contains(.xForwardedFor) {
             writer.write("X-Forwarded-For: ")
             let isTold = writeValues(of: .xForwardedFor, &writer, base, rewrite)
-            // A proxy may name its client in Forwarded or X-Real-IP alone.
+            // A proxy may report its client only in Forwarded or X-Real-IP.
             if !isTold, !rewrite.clientAddress.elementsEqual(rewrite.peerAddress) {
                 writer.write(rewrite.clientAddress)
                 writer.write(", ")
@@ -261,7 +264,7 @@ extension HeadParser {
         }
     }
 
-    /// Writes the fields that tell the backend about the client and this hop.
+    /// Writes the forwarding headers that describe the client and this hop.
     @inline(__always)
     private func writeForwarded(
         _ writer: inout ByteWriter,
@@ -287,8 +290,7 @@ extension HeadParser {
         writer.write("\r\n")
     }
 
-    /// Writes the port that the client sent its request to: the one that a trusted proxy names, or else the host's, or else the
-    /// scheme's.
+    /// Writes the requested port: from a trusted proxy, else from Host, else the scheme's default.
     @inline(__always)
     private func writePort(
         _ writer: inout ByteWriter,

@@ -1,16 +1,18 @@
-/// How the client finds the end of a rewritten response's body.
+/// The body framing of the response sent to the client.
 package enum DownstreamFraming: Sendable {
-    /// As the backend framed it: Content-Length or chunked.
+    /// Keeps the backend's framing: Content-Length or chunked.
     case asIs
-    /// Chunked: for a body that ends with the backend's connection, to an HTTP/1.1 client.
+    /// Chunks a close-delimited backend body for an HTTP/1.1 client.
     case chunked
-    /// By the connection's end, which no field announces: for an HTTP/1.0 client, where the length is not known.
+    /// Close-delimited, for a body of unknown length sent to an HTTP/1.0 client.
     case untilClose
-    /// There is no body: the answer to HEAD, 1xx, 204 and 304. A Content-Length stays where one may stand.
+    /// No body: responses to HEAD, 1xx, 204 and 304.
+    ///
+    /// Content-Length is kept where allowed.
     case noBody
 }
 
-/// What a rewritten response says of the client's connection.
+/// The Connection header to send to the client.
 package enum DownstreamConnection: Sendable {
     case none
     /// `Connection: close`
@@ -25,19 +27,18 @@ extension HeadParser {
         changes: HeadChanges? = nil,
         strictTransport: UnsafeRawBufferPointer? = nil
     ) -> Int {
-        // 128 covers the fields that may be added: together 115, the number included.
+        // 128 covers the headers that may be added, which total 115 bytes including the length value.
         headLength + 128 + (changes?.lines.count ?? 0) + (strictTransport?.count ?? 0)
     }
 
-    /// Writes the last response as an HTTP/1.1 response to a client and returns its length in bytes.
+    /// Serializes the last parsed response as HTTP/1.1 for a client and returns its length.
     ///
-    /// What belongs to the backend's connection goes (RFC 9110, section 7.6.1). 1xx and 204 are written without framing
-    /// fields, whatever `framing` says (RFC 9110, section 8.6; RFC 9112, section 6.1). `changes` are the route's.
+    /// Removes hop-by-hop headers (RFC 9110, section 7.6.1) and applies the route's `changes`. 1xx and 204 never get
+    /// framing headers (RFC 9110, section 8.6; RFC 9112, section 6.1). A non-nil `strictTransport` replaces the
+    /// backend's Strict-Transport-Security value.
     ///
-    /// `strictTransport` is the value of Strict-Transport-Security and replaces the backend's own; nil leaves that alone.
-    ///
-    /// - Precondition: `bytes` are those of the last complete `parseResponse`, and `target` holds at least
-    ///   `responseRewriteBound` bytes.
+    /// - Precondition: `bytes` is the input of the last complete `parseResponse`, and `target` holds at least
+    ///   `rewrittenResponseSizeMax` bytes.
     package func writeResponse(
         _ bytes: UnsafeRawBufferPointer,
         framing: DownstreamFraming,
@@ -59,7 +60,7 @@ extension HeadParser {
         if !hasLength || !facts.contentLengthIsCanonical { dropped.insert(.contentLength) }
         if !isChunked { dropped.insert(.trailer) }
         if strictTransport != nil { dropped.insert(.strictTransportSecurity) }
-        // The client is told what to change to (RFC 9110, section 15.5.22).
+        // A 426 must keep Upgrade to name the required protocol (RFC 9110, section 15.5.22).
         let requiresUpgrade = head.status == 426 && facts.hasUpgradeField
         if requiresUpgrade { dropped.remove(.upgrade) }
         let from = writeStatusLine(&writer, base, head)
@@ -85,7 +86,9 @@ extension HeadParser {
         return writer.count
     }
 
-    /// Writes the status line, unless it can be copied together with the fields; returns where to copy from.
+    /// Writes the status line unless it can be copied with the headers.
+    ///
+    /// Returns the offset to copy from.
     @inline(__always)
     private func writeStatusLine(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ head: ResponseHead) -> Int {
         let versionLength = 8

@@ -1,12 +1,11 @@
-/// Parses heads in place, strictly by RFC 9112, and keeps the result of the last parse.
+/// A strict, zero-copy RFC 9112 head parser that retains the result of the last parse.
 ///
-/// It never allocates on the way: the table of fields is made once and grows only when a larger limit is asked for. One
-/// event loop owns one parser. The results are ranges of the bytes handed in; they mean nothing once those move.
+/// It allocates only when a higher limit requires a larger header table. Each event loop owns one parser. Results are
+/// ranges into the input and become invalid when the input moves.
 package final class HeadParser {
-    /// Everything that a parse leaves behind.
+    /// The output of the last parse.
     ///
-    /// It lives behind one constant pointer, since stored properties of a class would be checked for overlapping access
-    /// at run time, each time.
+    /// Stored behind a constant pointer to avoid the run-time exclusivity checks on class properties.
     struct Results {
         var request = RequestHead()
         var response = ResponseHead()
@@ -15,13 +14,13 @@ package final class HeadParser {
         var fields: UnsafeMutablePointer<HeaderField>
         var fieldCapacity = 0
         var facts = FieldFacts()
-        /// Offset of the head's first line, behind an empty line before it, and of the first field line.
+        /// The offsets of the start line (after any leading empty lines) and of the first header line.
         var firstLine = 0
         var firstField = 0
     }
 
     let results: UnsafeMutablePointer<Results>
-    /// The names in Connection that may name fields of the head.
+    /// The Connection options that may be header names.
     let connectionOptions: UnsafeMutablePointer<ByteRange>
 
     package init() {
@@ -42,24 +41,24 @@ package final class HeadParser {
     /// The response found by the last `parseResponse` that was complete.
     package var response: ResponseHead { results.pointee.response }
 
-    /// The number of fields of the last head.
+    /// The number of headers in the last parsed head.
     package var fieldCount: Int { results.pointee.fieldCount }
 
     /// The length of the last head, in bytes, its empty line included.
     package var headLength: Int { results.pointee.headLength }
 
-    /// Whether the last head has a Date field.
+    /// Whether the last parsed head has a Date header.
     package var hasDate: Bool { results.pointee.facts.hasDate }
 
-    /// The field with the given index, in order of appearance.
+    /// The header at `index`, in order of appearance.
     ///
-    /// - Precondition: `index` is 0 or more and below `fieldCount`; checked in debug builds only.
+    /// - Precondition: `index` is in `0..<headerCount`; checked in debug builds only.
     package func field(_ index: Int) -> HeaderField {
         assert(index >= 0 && index < results.pointee.fieldCount)
         return results.pointee.fields[index]
     }
 
-    /// The index of the first field from index `start` on with the given name in lower case, or nil.
+    /// The index of the first header with this lowercase name at or after `start`, if any.
     package func firstField(
         named lowercase: UnsafeRawBufferPointer,
         in bytes: UnsafeRawBufferPointer,
@@ -71,15 +70,15 @@ package final class HeadParser {
         return nil
     }
 
-    /// Whether the last head has a field of this name, given in lower case.
+    /// Whether the last parsed head has a header with this lowercase name.
     package func hasField(named name: StaticString, in bytes: UnsafeRawBufferPointer) -> Bool {
         firstField(named: UnsafeRawBufferPointer(name), in: bytes)
             != nil
     }
 
-    /// All values of a field of the last head as one list; empty without the field.
+    /// Joins all values of a header with commas; empty if it is absent.
     ///
-    /// `name`: In lower case.
+    /// `name` must be lowercase.
     package func list(of name: StaticString, in bytes: UnsafeRawBufferPointer) -> [UInt8] {
         let name = UnsafeRawBufferPointer(name)
         var list: [UInt8] = []
@@ -92,7 +91,7 @@ package final class HeadParser {
         return list
     }
 
-    /// Makes room for as many fields as a limit allows.
+    /// Grows the header table to at least `capacity` entries.
     @inline(__always)
     func reserve(_ capacity: Int) {
         if capacity > results.pointee.fieldCapacity { grow(capacity) }

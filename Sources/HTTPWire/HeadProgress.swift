@@ -1,14 +1,13 @@
-/// How far the bytes of an incomplete head were looked at, so that a head that arrives byte by byte costs linear time.
+/// Tracks how much of an incomplete head has been scanned, so that byte-by-byte input takes linear time.
 ///
-/// The first look always leads to a parse, which finds early errors; from then on only an empty line, a line feed without
-/// a carriage return, or the size limit does.
+/// The first call always triggers a parse, to catch early errors. After that, only an empty line, a bare LF or the size
+/// limit does.
 package struct HeadProgress: Sendable {
     private var looked = 0
 
-    /// The progress of a head of which nothing was seen.
     package init() {}
 
-    /// Whether parsing `bytes`, the head's from its first on, can give anything but `.incomplete`.
+    /// Whether parsing `bytes`, the whole head so far, could return anything but `.incomplete`.
     package mutating func mayBeComplete(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> Bool {
         guard let base = bytes.baseAddress, bytes.count > looked else { return false }
         let start = looked
@@ -21,6 +20,6 @@ package struct HeadProgress: Sendable {
         return false
     }
 
-    /// Begins anew, for the next head.
+    /// Resets the state for the next head.
     package mutating func reset() { looked = 0 }
 }

@@ -1,7 +1,8 @@
 /// The request line: `METHOD SP TARGET SP VERSION CRLF` (RFC 9112, section 3).
 extension HeadScanner {
-    /// Moves over empty lines before the request line, two at most: a server should ignore one (RFC 9112, section 2.2), and
-    /// some clients send one more behind a body.
+    /// Skips up to two empty lines before the request line.
+    ///
+    /// A server should ignore one (RFC 9112, section 2.2), and some clients send another after a body.
     @inline(__always)
     mutating func emptyLines() throws(HeadStop) {
         guard position < end else { throw .incomplete }
@@ -17,7 +18,7 @@ extension HeadScanner {
         if base[octet: position] == Octet.carriageReturn { throw .failed(.emptyLinesBeforeRequest) }
     }
 
-    /// Moves over the request line.
+    /// Parses the request line.
     @inline(__always)
     mutating func requestLine(_ head: inout RequestHead) throws(HeadStop) {
         try method(&head)
@@ -28,7 +29,7 @@ extension HeadScanner {
         if head.method == .connect { throw .failed(.connectUnsupported) }
     }
 
-    /// Moves over the method and the space after it.
+    /// Parses the method and the following space.
     @inline(__always)
     private mutating func method(_ head: inout RequestHead) throws(HeadStop) {
         let start = position
@@ -42,7 +43,7 @@ extension HeadScanner {
         position &+= 1
     }
 
-    /// Moves over the target and the space after it.
+    /// Parses the target and the following space.
     @inline(__always)
     private mutating func target(_ head: inout RequestHead) throws(HeadStop) {
         let start = position
@@ -61,9 +62,9 @@ extension HeadScanner {
         position &+= 1
     }
 
-    /// Moves over a target with characters that many clients leave unescaped, and returns where its path ends.
+    /// Parses a target with unescaped non-ASCII bytes, which many clients send, and returns the end of its path.
     ///
-    /// They must be UTF-8: in other bytes some readers see a slash or a dot.
+    /// The bytes must be valid UTF-8, because some parsers decode invalid sequences to a slash or a dot.
     @inline(never)
     private mutating func unusualTarget(from start: Int) throws(HeadStop) -> Int {
         position = start
@@ -81,10 +82,10 @@ extension HeadScanner {
         return start &+ (target.firstIndex(of: Octet.question) ?? target.count)
     }
 
-    /// A target that is not in origin form: absolute, or the asterisk of OPTIONS.
+    /// Parses a target in absolute form, or the asterisk form of OPTIONS.
     @inline(never)
     private func unusualForm(_ head: inout RequestHead) throws(HeadStop) {
-        // A CONNECT target has a form of its own; the method is refused, whatever it says, at the end of the line.
+        // CONNECT uses the authority form. It is rejected at the end of the line regardless of its target.
         if head.method == .connect { return }
         let start = head.target.offset
         if base[octet: start] == Octet.asterisk, head.target.length == 1, head.method == .options {

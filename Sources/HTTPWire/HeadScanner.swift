@@ -1,7 +1,7 @@
-/// A position in the bytes of a head, with functions (steps) that parse what is there and move it on.
+/// A parsing cursor over the bytes of a message head.
 ///
-/// Every step throws `.incomplete` where the bytes end before the step can tell, and `.failed` at the first byte that
-/// cannot be right. No step reads at or beyond `end`.
+/// Each method throws `.incomplete` if the input ends early and `.failed` at the first invalid byte. None reads at or
+/// beyond `end`.
 struct HeadScanner {
     let base: UnsafeRawPointer
     let end: Int
@@ -14,7 +14,9 @@ struct HeadScanner {
         position = start
     }
 
-    /// Moves over a CRLF; the byte here is known to be a control character.
+    /// Consumes a CRLF.
+    ///
+    /// The current byte must be a control character.
     @inline(__always)
     mutating func lineEnd(orElse error: HeadError) throws(HeadStop) {
         guard base[octet: position] == Octet.carriageReturn else {
@@ -25,7 +27,7 @@ struct HeadScanner {
         position &+= 2
     }
 
-    /// Moves over visible text, spaces and tabs up to the control character that ends it.
+    /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
     mutating func text() throws(HeadStop) {
         position = base.firstControl(from: position, to: end)
@@ -35,7 +37,9 @@ struct HeadScanner {
         guard position < end else { throw .incomplete }
     }
 
-    /// Moves over the empty line that ends a section of field lines, if it is here, and says whether it was.
+    /// Consumes the empty line that ends a header section.
+    ///
+    /// Returns false if it is not next.
     @inline(__always)
     mutating func sectionEnd() throws(HeadStop) -> Bool {
         guard position < end else { throw .incomplete }
@@ -44,7 +48,9 @@ struct HeadScanner {
         return true
     }
 
-    /// Moves over a whole field line (RFC 9112, section 5); `known` is left for the caller to find.
+    /// Parses one header line (RFC 9112, section 5).
+    ///
+    /// The caller fills in `known`.
     @inline(__always)
     mutating func fieldLine() throws(HeadStop) -> HeaderField {
         let start = position
@@ -67,7 +73,7 @@ struct HeadScanner {
         )
     }
 
-    /// What is wrong with a field line whose name stops at the position.
+    /// Classifies the error in a header name that ends at the current position.
     @inline(never)
     private func nameError(_ start: Int) -> HeadError {
         let byte = base[octet: position]
@@ -76,7 +82,7 @@ struct HeadScanner {
         return .malformedFieldName
     }
 
-    /// Moves over `HTTP/1.x` and returns the minor version, 0 or 1.
+    /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
     mutating func version(orElse error: HeadError) throws(HeadStop) -> UInt8 {
         guard position &+ 8 <= end else { throw partialVersion(orElse: error) }
@@ -89,7 +95,7 @@ struct HeadScanner {
         return minor == Octet.zero ? 0 : 1
     }
 
-    /// Eight bytes that are not an HTTP/1 version: one of another major version, or none at all.
+    /// Distinguishes an unsupported major version from a malformed one.
     @inline(never)
     private func versionError(_ word: UInt64, _ minor: UInt8, orElse error: HeadError) -> HeadError {
         let isVersion = word & 0x00FF_00FF_FFFF_FFFF == asciiWord("HTTP/\0.\0")
@@ -97,7 +103,7 @@ struct HeadScanner {
         return isVersion && ByteClass.isDigit(major) && ByteClass.isDigit(minor) ? .versionUnsupported : error
     }
 
-    /// Fewer than eight bytes: incomplete while they may yet become a version.
+    /// Handles fewer than eight bytes, which are incomplete if they are a valid version prefix.
     @inline(never)
     private func partialVersion(orElse error: HeadError) -> HeadStop {
         let template: StaticString = "HTTP/1.1"

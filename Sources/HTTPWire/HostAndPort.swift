@@ -14,7 +14,7 @@ enum HostAndPort {
         return unusualHostEnd(base, from: start, at: offset, to: end)
     }
 
-    /// Goes on where the run of plain name bytes stopped: at a port, a bracket, a percent or something malformed.
+    /// Continues parsing at a port, bracket, percent sign or invalid byte.
     @inline(never)
     private static func unusualHostEnd(_ base: UnsafeRawPointer, from start: Int, at stop: Int, to end: Int) -> Int {
         var offset = stop

@@ -1,4 +1,4 @@
-/// The field names that the wire code or its callers act upon.
+/// The header names that the parser or its callers handle specially.
 package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case other
     case host
@@ -21,7 +21,9 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case xForwardedPrefix
     /// Any other name that begins with `X-Forwarded-`.
     case xForwardedOther
-    /// A name that begins so, or `X-Real-IP`, with an underscore or a dot for a hyphen: CGI, WSGI and PHP treat them alike.
+    /// `X-Forwarded-*` or `X-Real-IP` spelled with `_` or `.` instead of `-`.
+    ///
+    /// CGI, WSGI and PHP treat these as the same header.
     case xForwardedUnderscored
     case xRealIP
     case forwarded
@@ -35,7 +37,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case traceParent
     case traceState
 
-    /// The field that a token names, in either case.
+    /// Looks up a header name, ignoring case.
     package init(_ name: UnsafeRawBufferPointer) {
         guard let base = name.baseAddress, !name.isEmpty else {
             self = .other
@@ -44,10 +46,10 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         self = .named(base, at: 0, length: name.count, end: name.count)
     }
 
-    /// The name that the `length` (1 or more) bytes at `start` spell, in either case.
+    /// Looks up the `length` (at least 1) bytes at `start`, ignoring case.
     ///
-    /// The bytes must be those of a token: only then does setting bit 0x20 map nothing but letters onto letters. A name
-    /// longer than eight bytes is compared by its first and its last eight.
+    /// The bytes must form a token, so that setting bit 0x20 maps only letters to letters. Names over eight bytes are
+    /// compared by their first and last eight.
     @inline(__always)
     static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> KnownField {
         let fold: UInt64 = 0x2020_2020_2020_2020
@@ -70,7 +72,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         return forwarding(base, at: start, length: length)
     }
 
-    /// A name of 13 bytes or more that begins with `X-Forwar` and is none of the known ones.
+    /// Classifies an otherwise unknown name of 13 or more bytes that begins with `X-Forwar`.
     @inline(never)
     private static func forwarding(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownField {
         let word = base.word(at: start &+ 4) | 0x2020_2020_2020_2020
@@ -81,7 +83,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         return ASCII.equals(name, "x-forwarded-prefix") ? .xForwardedPrefix : .xForwardedOther
     }
 
-    /// A name of 23 or 25 bytes, by all its words of eight.
+    /// Matches a name of 23 or 25 bytes, comparing every eight-byte word.
     @inline(never)
     private static func longest(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownField {
         let fold: UInt64 = 0x2020_2020_2020_2020
@@ -98,7 +100,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         }
     }
 
-    /// A name of at most eight bytes, spaces after them.
+    /// Matches a name of up to eight bytes, padded with spaces.
     @inline(__always)
     private static func short(_ word: UInt64, length: Int) -> KnownField {
         switch length {
@@ -115,7 +117,7 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         }
     }
 
-    /// A name of 9 to 17 bytes, by its first eight, its last eight and the one after the first eight.
+    /// Matches a name of 9 to 17 bytes by its first eight, last eight and ninth byte.
     @inline(__always)
     private static func long(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownField {
         switch (length, first) {
@@ -146,23 +148,25 @@ package enum KnownField: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     }
 }
 
-/// One field line of a head.
+/// The byte ranges of one parsed header line.
 package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
     package var name: ByteRange
-    /// The value, without the white space around it.
+    /// The value, without the whitespace around it.
     package var value: ByteRange
     /// The whole line, its CRLF included.
     package var line: ByteRange
     package var known: KnownField
 }
 
-/// A set of known field names, as one bit each.
+/// A bit set of known header names.
 struct KnownFieldSet {
     private var bits: UInt64 = 0
 
     init(_ fields: KnownField...) { for field in fields { insert(field) } }
 
-    /// Fields about a client: they are never believed when the client itself sends them.
+    /// The headers that describe the client.
+    ///
+    /// They are never trusted when the client itself sends them.
     @inline(__always)
     static var ofClients: Self {
         Self(

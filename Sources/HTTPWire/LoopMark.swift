@@ -1,18 +1,20 @@
-/// The mark that a request gets each time it is forwarded by a node: a member of CDN-Loop (RFC 8586).
+/// The CDN-Loop (RFC 8586) entry added to every forwarded request.
 ///
-/// A request that already has the mark of a node, listener and pool is in a forwarding loop.
+/// A request that already carries the token for the same node, listener and pool is in a forwarding loop.
 package struct LoopMark {
     /// Node and listener: `apus-0123456789abcdef;listener=web;pool=`.
     private let place: UnsafeRawBufferPointer
     private let pool: UnsafeRawBufferPointer
 
-    /// The mark of a node, listener and pool; neither part has white space or a comma, and both must outlive its use.
+    /// Creates a token.
+    ///
+    /// Both parts must outlive it and contain no whitespace or commas.
     package init(place: UnsafeRawBufferPointer, pool: UnsafeRawBufferPointer) {
         self.place = place
         self.pool = pool
     }
 
-    /// The text of `place` for a listener of a node.
+    /// Builds the `prefix` for a node's listener.
     package static func place(node: String, listener: String) -> String { "\(node);listener=\(listener);pool=" }
 
     var length: Int { place.count + pool.count }
@@ -25,7 +27,7 @@ package struct LoopMark {
         writer.write("\r\n")
     }
 
-    /// Whether a member of a list is this mark, with whatever white space others have put in.
+    /// Whether a list member equals this token, ignoring whitespace that other proxies may have added.
     fileprivate func matches(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
         var position = 0
         for byte in member where !ByteClass.isBlank(byte) {
@@ -40,10 +42,10 @@ package struct LoopMark {
 }
 
 extension HeadParser {
-    /// Whether the last request has a CDN-Loop field.
+    /// Whether the last parsed request has a CDN-Loop header.
     package var hasLoopField: Bool { results.pointee.facts.hasLoopField }
 
-    /// Whether the last request has a mark already, so that it was forwarded in the same way before.
+    /// Whether the last parsed request already carries the token, which indicates a loop.
     package func hasTaken(_ mark: LoopMark, in bytes: UnsafeRawBufferPointer) -> Bool {
         (0..<fieldCount).contains { index in
             field(index).known == .cdnLoop

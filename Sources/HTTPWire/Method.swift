@@ -1,4 +1,6 @@
-/// The request methods a balancer tells apart; names are case-sensitive (RFC 9110, section 9.1).
+/// The request methods that the proxy distinguishes.
+///
+/// Names are case-sensitive (RFC 9110, section 9.1).
 package enum Method: UInt8, Sendable, BitwiseCopyable, CaseIterable {
     case get
     case head

@@ -1,4 +1,6 @@
-/// The forms of a request target (RFC 9112, section 3.2); the authority form belongs to CONNECT, which is refused.
+/// The forms of a request target (RFC 9112, section 3.2).
+///
+/// The authority form is omitted because CONNECT is rejected.
 package enum TargetForm: Sendable, BitwiseCopyable {
     /// `/path?query`
     case origin
@@ -8,7 +10,7 @@ package enum TargetForm: Sendable, BitwiseCopyable {
     case asterisk
 }
 
-/// How the end of a request's body is found (RFC 9112, section 6.3).
+/// How a request body is delimited (RFC 9112, section 6.3).
 package enum RequestFraming: Equatable, Sendable, BitwiseCopyable {
     case none
     /// Exactly this many bytes follow; at most 2^62.
@@ -16,7 +18,9 @@ package enum RequestFraming: Equatable, Sendable, BitwiseCopyable {
     case chunked
 }
 
-/// What a request's head says, with all text as ranges of the bytes it was parsed from.
+/// A parsed request head.
+///
+/// Strings are ranges into the input bytes.
 package struct RequestHead: Sendable, BitwiseCopyable {
     package var method = Method.other
     package var methodName = ByteRange.empty
@@ -24,7 +28,7 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var form = TargetForm.origin
     /// The path without its query; empty for an absolute form without one, `*` for the asterisk form.
     package var path = ByteRange.empty
-    /// What follows the `?`, if there is one.
+    /// The query, without the `?`.
     package var query = ByteRange.empty
     /// Whether the target has a `?`.
     package var hasQuery = false
@@ -32,21 +36,23 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var authority = ByteRange.empty
     /// The authority without its port; an IPv6 address keeps its brackets.
     package var host = ByteRange.empty
-    /// The index of the Host field, or -1.
+    /// The index of the Host header, or -1.
     package var hostFieldIndex = -1
     /// 0 or 1; a later minor version counts as 1.
     package var minorVersion: UInt8 = 1
-    /// How the body's end is found.
+    /// How the body is delimited.
     package var framing = RequestFraming.none
-    /// Whether the client wants the connection kept for another request.
+    /// Whether the client requests a persistent connection.
     package var keepAlive = false
     /// Whether the client waits for 100 (Continue) before it sends the body; never with HTTP/1.0.
     package var expectsContinue = false
     /// Whether Connection holds options other than close, keep-alive and upgrade.
     package var connectionNamesFields = false
-    /// Whether the client asks to change the protocol: Upgrade, and Connection names it; never with HTTP/1.0.
+    /// Whether the request has Upgrade and lists it in Connection.
+    ///
+    /// Always false for HTTP/1.0.
     package var hasUpgrade = false
-    /// Whether Authorization has a login that counts for the whole connection, as by NTLM.
+    /// Whether Authorization uses a connection-oriented scheme such as NTLM.
     package var logsInConnection = false
 
     /// The authority's port, without its colon; empty for none.
@@ -54,6 +60,6 @@ package struct RequestHead: Sendable, BitwiseCopyable {
         authority.end > host.end ? ByteRange(from: host.end + 1, to: authority.end) : .empty
     }
 
-    /// Whether there is a Host field.
+    /// Whether there is a Host header.
     package var hasHost: Bool { hostFieldIndex >= 0 }
 }

@@ -1,31 +1,29 @@
-/// A request's path in the form in which routes compare it.
+/// Normalizes a request path for route matching.
 ///
-/// Escapes are decoded, a backslash counts as a slash and each run of slashes as one, and what follows a semicolon in a segment
-/// is left out.
-///
-/// Clients have many ways to write one path. A backend that decodes them must not see a path that the rules for the decoded path
-/// would have refused.
+/// Percent-encoding is decoded, backslashes become slashes, repeated slashes are merged, and `;` parameters are
+/// removed. This stops a client from bypassing a path rule with another spelling that the backend decodes to the same
+/// path.
 package struct RequestPath {
     private let written: UnsafeRawBufferPointer
-    /// Bytes of the written path that were read.
+    /// The number of raw bytes consumed.
     private(set) var position = 0
     private let keepsParameters: Bool
     private var isBehindSlash = false
-    /// Whether parameters that were left out have an escaped slash, which backends see that know no parameters.
+    /// Whether a removed parameter contains an encoded slash, which backends that ignore `;` would see.
     private var hidesSlash = false
 
-    /// Reads a path as it stands in the request, from its beginning.
+    /// Creates a reader at the start of a raw path.
     private init(_ written: UnsafeRawBufferPointer, keepsParameters: Bool) {
         self.written = written
         self.keepsParameters = keepsParameters
     }
 
-    /// Reads a path as it is compared, from its beginning.
+    /// Creates a reader that yields the normalized path.
     init(_ written: UnsafeRawBufferPointer) {
         self.init(written, keepsParameters: false)
     }
 
-    /// Whether a path is written as it is compared, and certainly clear; most are.
+    /// A fast check that a path is already normalized and unambiguous, as most are.
     package static func isPlain(_ path: UnsafeRawBufferPointer) -> Bool {
         var last: UInt8 = 0
         for byte in path {
@@ -39,14 +37,13 @@ package struct RequestPath {
         return true
     }
 
-    /// Writes a path as it is compared.
+    /// Writes the normalized path.
     ///
     /// - Parameters:
-    ///   - path: As it stands in the request.
-    ///   - target: At least as long.
-    /// - Returns: How many bytes it has; nil for a path that readers may take for another: one with a segment `.` or `..`
-    ///   (``DotSegments`` resolves the plain ones before), with an escaped slash in parameters, with a NUL, at which programs in C
-    ///   stop reading, or with an escape of IIS's own (`%u0061`).
+    ///   - path: The raw request path.
+    ///   - target: A buffer at least as long as `path`.
+    /// - Returns: The length, or nil if the path is ambiguous: it has a dot segment that ``DotSegments`` did not
+    ///   resolve, an encoded slash in parameters, a NUL (which ends C strings), or an IIS-style escape (`%u0061`).
     package static func write(_ path: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer) -> Int? {
         // A segment `..` may be visible only to backends that drop parameters, or only to those that do not.
         var reader = Self(path, keepsParameters: true)
@@ -68,7 +65,7 @@ package struct RequestPath {
         return count
     }
 
-    /// The next byte as it is compared; nil at the end.
+    /// Returns the next normalized byte, or nil at the end.
     mutating func next() -> UInt8? {
         while self.position < self.written.count {
             if self.written[self.position] == Octet.semicolon, !self.keepsParameters {
@@ -90,7 +87,9 @@ package struct RequestPath {
         }
     }
 
-    /// The next byte without its escape; a broken escape stands for itself.
+    /// Percent-decodes the next byte.
+    ///
+    /// An invalid escape is taken literally.
     private mutating func decoded() -> UInt8 {
         var byte = self.written[self.position]
         self.position += 1
@@ -122,8 +121,7 @@ package struct RequestPath {
         }
     }
 
-    /// Whether old readers see a dot segment, which take a longer form of an ASCII character than UTF-8 allows for the character,
-    /// as in `%c0%ae` for a dot.
+    /// Whether the path has a dot segment in overlong UTF-8, such as `%c0%ae`, which old decoders accept.
     private static func hasLongDotSegment(_ path: Slice<UnsafeMutableRawBufferPointer>) -> Bool {
         guard path.contains(where: { $0 >= 0xC0 }) else { return false }
         let target = path.base
@@ -152,15 +150,15 @@ package struct RequestPath {
         }
     }
 
-    /// Whether all readers take a path for the same, and it has no segment `..`.
+    /// Whether all parsers agree on the path and it has no `..` segment.
     package static func isClear(_ path: UnsafeRawBufferPointer) -> Bool {
         if isPlain(path) { return true }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { write(path, into: $0) != nil }
     }
 
-    /// A request's path as it is compared, and where each of its bytes ends in the path as it stands in the request.
+    /// Returns the normalized path and, for each of its bytes, the end offset in the raw path.
     ///
-    /// Parameters belong to the segment that they stand in, and further slashes to the first.
+    /// Parameters are attributed to their segment, and repeated slashes to the first slash.
     package static func comparedWithEnds(_ path: UnsafeRawBufferPointer) -> (path: [UInt8], ends: [Int]) {
         var reader = Self(path)
         var (compared, ends): ([UInt8], [Int]) = ([], [])
@@ -171,7 +169,7 @@ package struct RequestPath {
         return (compared, ends)
     }
 
-    /// Where the byte that was read last ends, with what is left out behind it.
+    /// The raw end offset of the last byte read, including any skipped bytes after it.
     private var endOfPresent: Int {
         var ahead = self
         guard self.isBehindSlash else {
@@ -185,7 +183,7 @@ package struct RequestPath {
         return end
     }
 
-    /// A request's path as it is compared, for whoever keeps it.
+    /// Returns a normalized copy of a request path.
     package static func compared(_ path: UnsafeRawBufferPointer) -> [UInt8] {
         var reader = Self(path)
         var compared: [UInt8] = []
@@ -193,25 +191,27 @@ package struct RequestPath {
         return compared
     }
 
-    /// A path of the configuration as it is compared.
+    /// Normalizes a configured path.
     package static func compared(_ path: String) -> [UInt8] {
         Array(path.utf8).withUnsafeBytes { compared($0) }
     }
 
-    /// A prefix of the configuration as it is compared, without final slashes: empty for `/`.
+    /// Normalizes a configured prefix and removes trailing slashes, so `/` becomes empty.
     package static func comparedPrefix(_ prefix: String) -> [UInt8] {
         var compared = self.compared(prefix)
         while compared.last == Octet.slash { compared.removeLast() }
         return compared
     }
 
-    /// How many slashes and backslashes a path begins with beyond the first.
+    /// The number of leading slashes and backslashes after the first.
     package static func extraSlashes(_ path: UnsafeRawBufferPointer) -> Int {
         guard path.count > 1, self.isSlash(path[1]) else { return 0 }
         return max(0, path.prefix(while: self.isSlash).count - 1)
     }
 
-    /// Writes a path that begins with one slash in the place of several, and returns its length; `target` is at least as long.
+    /// Collapses leading slashes into one and returns the length.
+    ///
+    /// `target` must be at least as long as `path`.
     package static func writeWithOneSlash(
         _ path: UnsafeRawBufferPointer,
         into target: UnsafeMutableRawBufferPointer
@@ -222,7 +222,7 @@ package struct RequestPath {
         return 1 + rest.count
     }
 
-    /// The path for readers who take what follows two slashes at its beginning for a host, as in `//host/path`.
+    /// The path as seen by parsers that read `//host/path` as an authority and a path.
     package static func behindHost(_ path: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard self.extraSlashes(path) > 0 else { return path }
         let rest = path.drop(while: self.isSlash).drop { !self.isSlash($0) }

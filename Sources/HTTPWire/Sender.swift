@@ -1,7 +1,7 @@
-/// Who sent a message, which decides how strictly it is parsed.
+/// The origin of a message, which determines how strictly it is parsed.
 ///
-/// A request that two readers understand differently can smuggle another one past this node, so clients are held to the rules.
-/// Backends are trusted: what they write is read as nginx and HAProxy read it, and goes on clean.
+/// Clients are parsed strictly to prevent request smuggling. Backends are trusted, so their messages are parsed
+/// leniently, as in nginx and HAProxy, and repaired before forwarding.
 package enum Sender: Sendable, BitwiseCopyable {
     case client
     case backend

@@ -1,25 +1,26 @@
-/// Text of URLs as logs and traces have it: without the values of parameters that are as good as a password.
+/// Redacts secret parameter values from URLs in logs and traces.
 ///
-/// Whoever reads a log could use them: tokens, the code of a sign-in, the signature of a link.
+/// Otherwise anyone with log access could reuse tokens, OAuth codes and URL signatures.
 package enum ShownURL {
-    /// What stands for such a value, as OpenTelemetry's conventions have it.
+    /// The replacement for secret values, following OpenTelemetry's conventions.
     private static let mark: StaticString = "REDACTED"
-    /// A code is one of a sign-in (RFC 6749 section 4.1.2) if it comes with a state or is as long as those are, and not `404` or
-    /// the name of a product.
+    /// A `code` is treated as an OAuth code (RFC 6749 section 4.1.2) if it has this length or comes with `state`.
+    ///
+    /// This spares values like `404` or a product code.
     private static let codeLength = 16
 
-    /// Hands the pieces of a URL, or of a request's target, to `write`.
+    /// Calls `write` with each slice of the redacted URL or request target.
     package static func pieces(of url: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         let start = url.firstIndex { $0 == Octet.question || $0 == UInt8(ascii: "#") } ?? url.count
         self.pieces(of: url, from: start, write)
     }
 
-    /// The same for a query alone.
+    /// Calls `write` with each slice of the redacted query.
     package static func pieces(ofQuery query: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         self.pieces(of: query, from: 0, write)
     }
 
-    /// The whole text of a URL.
+    /// Returns the redacted URL as a string.
     package static func text(_ url: String) -> String {
         var output: [UInt8] = []
         Array(url.utf8).withUnsafeBytes { url in self.pieces(of: url) { output += $0 } }
@@ -33,7 +34,7 @@ package enum ShownURL {
     ) {
         var reader = ParameterReader(text, from: start)
         var written = 0
-        // Looked for once at most, so that the cost grows with the length alone.
+        // Search at most once to keep the cost linear.
         lazy var hasState = ParameterReader.finds(.state, in: text, from: start)
         while let (name, depth) = reader.nextName() {
             guard name.isSecret || name == .code else { continue }
@@ -68,7 +69,9 @@ private struct ParameterReader {
         return false
     }
 
-    /// Moves to the next value; gives its name, and the depth of the equals sign between them.
+    /// Advances to the next value.
+    ///
+    /// Returns its name and the encoding depth of its `=`.
     mutating func nextName() -> (name: ParameterName, depth: Int)? {
         while let (byte, depth) = self.next() {
             switch byte {
@@ -80,7 +83,7 @@ private struct ParameterReader {
         return nil
     }
 
-    /// The value from here on, whose equals sign has this depth.
+    /// The range of the current value, given the encoding depth of its `=`.
     func value(depth: Int) -> Range<Int> {
         var reader = self
         var end = self.position
@@ -91,7 +94,7 @@ private struct ParameterReader {
         return self.position..<end
     }
 
-    /// The next character without its escapes, and how often it is escaped.
+    /// Returns the next decoded byte and the number of times it was percent-encoded.
     private mutating func next() -> (byte: UInt8, depth: Int)? {
         guard self.position < self.text.count else { return nil }
         let byte = self.text[self.position]
@@ -111,7 +114,7 @@ private struct ParameterReader {
     }
 }
 
-/// A parameter's name by its letters, of which the last 25 count: `Access-Token`, `access_token` and `accessToken` are the same.
+/// A parameter name reduced to its last 25 letters, so `Access-Token`, `access_token` and `accessToken` are equal.
 private struct ParameterName: Equatable {
     /// Five bits for each letter.
     private var letters: UInt128 = 0
@@ -137,16 +140,16 @@ private struct ParameterName: Equatable {
     private static let names = [
         "auth", "authorization", "hmac", "jwt", "key", "otp", "pass", "pwd", "samlart", "samlresponse", "sig", "ticket",
     ].map { Self($0) }
-    /// Ends of names such as `user[password]`, `X-Amz-Security-Token` and `client_secret`.
+    /// Suffixes of secret names such as `user[password]`, `X-Amz-Security-Token` and `client_secret`.
     private static let endings = [
         "accesskey", "accesskeyid", "apikey", "assertion", "authcode", "authkey", "authorizationcode", "credential",
         "credentials", "devicecode", "passphrase", "passwd", "password", "passwordconfirmation", "privatekey", "secret",
         "secretkey", "sessid", "sessionid", "signature", "subscriptionkey", "token", "tokenhint", "verifier",
     ].map { Self($0) }
-    /// Tokens that only say where a list goes on.
+    /// Pagination tokens, which are not secret.
     private static let pages = ["continuationtoken", "nexttoken", "pagetoken", "skiptoken"].map { Self($0) }
 
-    /// Whether the value is as good as a password.
+    /// Whether the parameter's value must be redacted.
     var isSecret: Bool {
         (Self.names.contains(self) || Self.endings.contains { self.ends(with: $0) })
             && !Self.pages.contains { self.ends(with: $0) }

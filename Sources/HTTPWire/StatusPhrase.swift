@@ -1,6 +1,6 @@
-/// The usual phrases of statuses.
+/// The standard HTTP reason phrases.
 package enum StatusPhrase {
-    /// The phrase of a status; empty for one that has none, as RFC 9112 section 4 allows.
+    /// The reason phrase for a status; empty if unknown, as RFC 9112 section 4 allows.
     package static func of(_ status: Int) -> StaticString {
         switch status {
         case 200: "OK"

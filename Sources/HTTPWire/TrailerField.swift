@@ -1,14 +1,14 @@
-/// Which fields a trailer section may carry onwards (RFC 9110, section 6.5.1).
+/// Decides which trailers may be forwarded (RFC 9110, section 6.5.1).
 enum TrailerField {
-    /// Whether a trailer of the given name is forwarded.
+    /// Whether a trailer with this name is forwarded.
     ///
-    /// Never those that frame, route, control, condition or authenticate a message, describe how to read its content, or
-    /// belong to a connection: a receiver that merges trailers into the head must not be misled by one.
+    /// Framing, routing, control, conditional, authentication, content and hop-by-hop headers are dropped, because they
+    /// could mislead a receiver that merges trailers into the headers.
     static func mayBeForwarded(_ name: UnsafeRawBufferPointer) -> Bool {
         !isFraming(name) && !isControl(name) && !isCondition(name) && !isAuthentication(name) && !isForwarding(name)
     }
 
-    /// Whether a trailer of the given name would be one connection's own, which it is in no version.
+    /// Whether the name is a hop-by-hop header, which no HTTP version allows as a trailer.
     static func belongsToConnection(_ name: UnsafeRawBufferPointer) -> Bool {
         switch KnownField(name) {
         case .connection, .keepAlive, .proxyConnection, .te, .transferEncoding, .upgrade: true

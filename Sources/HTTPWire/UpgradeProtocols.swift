@@ -1,19 +1,19 @@
-/// The protocols that clients may change to in the middle of a connection (RFC 9110, section 7.8).
+/// The protocols that clients may upgrade to (RFC 9110, section 7.8).
 package struct UpgradeProtocols: Sendable {
-    /// In lower case, each with its version where it has one.
+    /// Lowercase protocol names, each with an optional version.
     private let names: [[UInt8]]
 
-    /// A set of protocols such as `websocket`, in any case.
+    /// Creates a set from case-insensitive names such as `websocket`.
     package init(_ names: [String]) {
         self.names = names.map { Array($0.lowercased().utf8) }
     }
 
-    /// The protocol that a backend may be asked for: the first that the last request names and that is one of these.
+    /// Finds the first allowed protocol in the last parsed request's Upgrade header.
     ///
-    /// A request with a body asks for none, since whoever reads on too early would take the body for the protocol; nor does
-    /// one for a WebSocket by another method than GET (RFC 6455, section 4.1).
+    /// A request with a body never upgrades, because the body could be mistaken for the new protocol. WebSocket
+    /// upgrades require GET (RFC 6455, section 4.1).
     ///
-    /// - Returns: Where the request names it; nil for an ordinary request.
+    /// - Returns: The range of the protocol name; nil for an ordinary request.
     package func wanted(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> ByteRange? {
         let head = parser.request
         guard head.hasUpgrade, head.framing == .none || head.framing == .length(0) else { return nil }
@@ -32,7 +32,7 @@ package struct UpgradeProtocols: Sendable {
 }
 
 extension HeadParser {
-    /// Whether the last response changes to the named protocol, in any case, and to no other.
+    /// Whether the last parsed response upgrades to exactly the named protocol (case-insensitive).
     package func changes(to name: UnsafeRawBufferPointer, in bytes: UnsafeRawBufferPointer) -> Bool {
         guard response.hasUpgrade else { return false }
         var count = 0
@@ -48,7 +48,7 @@ extension HeadParser {
 }
 
 extension ByteRange {
-    /// Takes the first member off a list that commas separate, past empty ones; nil when none is left.
+    /// Removes and returns the first non-empty member of a comma-separated list, if any.
     fileprivate mutating func takeMember(of bytes: UnsafeRawBufferPointer) -> ByteRange? {
         var start = offset
         while start < end, ByteClass.isBlank(bytes[start]) || bytes[start] == Octet.comma { start += 1 }

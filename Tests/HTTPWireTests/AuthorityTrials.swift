@@ -4,7 +4,7 @@ import Testing
 
 @testable import HTTPWire
 
-/// Hosts against the grammar of RFC 3986, section 3.2.2, as an expression, and addresses against the system's reader.
+/// Compares host parsing with a regex for RFC 3986, section 3.2.2, and addresses with the system parser.
 @Suite("Hosts, against a reference")
 struct AuthorityTrials {
     private static let samples = [
@@ -16,7 +16,7 @@ struct AuthorityTrials {
         "\r\n", "é",
     ]
 
-    /// Where the host ends; nil for what is no authority.
+    /// The offset at which the host ends; nil for an invalid authority.
     private static func hostEnd(_ text: String) -> Int? {
         let form = #/(\[(?<literal>[^\]]*)\]|([A-Za-z0-9._~!$&'()*+,;=\-]|%[0-9A-Fa-f]{2})*)(?<port>:[0-9]{0,5})?/#
         guard let match = text.wholeMatch(of: form) else { return nil }
@@ -31,7 +31,7 @@ struct AuthorityTrials {
             || text.wholeMatch(of: #/[vV][0-9A-Fa-f]+\.[A-Za-z0-9._~!$&'()*+,;=:\-]+/#) != nil
     }
 
-    @Test("a text is a host where the reference takes it for one, and ends at the same place")
+    @Test("host validity and length match the reference")
     func hosts() async throws {
         try await tryInputs(1_500) { maker in
             let text = maker.mutated(maker.element(Self.samples), changes: 3, pieces: Self.pieces)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("Searches in the bytes of heads")
+@Suite("SIMD byte searches")
 struct ByteSearchTests {
-    /// Puts each byte at each place of texts of up to three blocks, and searches from two offsets.
+    /// Puts every byte at every offset of inputs up to three blocks long, and searches from two offsets.
     private func expectSame(
         as stops: (UInt8) -> Bool,
         _ search: (UnsafeRawPointer, _ start: Int, _ end: Int) -> Int

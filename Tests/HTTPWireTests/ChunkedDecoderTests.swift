@@ -3,10 +3,10 @@ import Testing
 
 @Suite("Chunked bodies")
 struct ChunkedDecoderTests {
-    /// What came of a body that was handed to a decoder in parts.
+    /// The result of decoding a body in several parts.
     struct Decoded: Equatable {
         var payload: [UInt8] = []
-        /// What a receiver of chunks is sent.
+        /// The bytes forwarded as chunked output.
         var forwarded: [UInt8] = []
         /// Number of bytes consumed.
         var length = 0
@@ -31,7 +31,7 @@ struct ChunkedDecoderTests {
         for part in parts + [content.count] {
             available = min(available + part, content.count)
             while !decoded.hasEnded, decoded.error == nil {
-                // Each step sees memory of its own, so that a read beyond what has come would fault.
+                // Copy each step's input to guarded memory, so that reading past it crashes.
                 let guarded = GuardedBytes(Array(content[decoded.length..<available]))
                 func slice(_ count: Int) -> UnsafeRawBufferPointer { .init(rebasing: guarded.bytes[..<count]) }
                 let event = decoder.next(guarded.bytes, hopNames: hopNames)
@@ -83,7 +83,7 @@ struct ChunkedDecoderTests {
         #expect(decode("0\r\n\r\n").length == 5)
     }
 
-    @Test("extensions and needless zeros are replaced")
+    @Test("extensions and leading zeros are removed")
     func replaced() {
         let body = "005;a;b=c;d=\"e \\\" ;\";f\r\nhello\r\n0000000000000000;x\r\n\r\n"
         let decoded = decode(body)
@@ -92,7 +92,7 @@ struct ChunkedDecoderTests {
     }
 
     @Test(
-        "white space behind a size and around extensions has one meaning, and goes",
+        "whitespace after a size and around extensions is accepted and removed",
         arguments: ["5 ", "5 \t ", "5 ;a", "5\t; a=b", "5;a = b", "5; a =\t\"b \"", "5 ; a ; b = c"]
     )
     func whiteSpace(line: String) {
@@ -102,7 +102,7 @@ struct ChunkedDecoderTests {
         }
     }
 
-    @Test("trailers are forwarded, but for those that a trailer must not be")
+    @Test("trailers are forwarded unless forbidden")
     func trailers() {
         let body =
             "0\r\nDigest: a\r\nContent-Length: 5\r\nX-Sum: \tb \r\ntransfer-encoding: chunked\r\nHOST: a\r\n\r\n"
@@ -117,7 +117,7 @@ struct ChunkedDecoderTests {
         }
     }
 
-    @Test("where trailers stay apart from the head, only those of a connection go")
+    @Test("only hop-by-hop trailers are dropped when trailers stay separate from headers")
     func trailersApart() {
         var rules = TrailerRules()
         rules.areApart = true
@@ -126,7 +126,7 @@ struct ChunkedDecoderTests {
         #expect(text(Self.decode(body, rules: rules).forwarded) == "0\r\n\(kept)\r\n")
     }
 
-    @Test("trailers that Connection names end with the hop", arguments: [Sender.client, .backend])
+    @Test("trailers listed in Connection are dropped", arguments: [Sender.client, .backend])
     func hopTrailers(sender: Sender) {
         let body = latin1("0\r\nX-Hop: 1\r\nX-Sum: 2\r\nx-hop: 3\r\n\r\n")
         #expect(
@@ -135,7 +135,7 @@ struct ChunkedDecoderTests {
     }
 
     @Test(
-        "a malformed body is refused for its own reason",
+        "a malformed body is rejected with the specific error",
         arguments: [
             ("\r\n", ChunkedError.malformedSize), (" 5\r\n", .malformedSize), ("5 x\r\n", .malformedSize),
             ("+5\r\n", .malformedSize), ("-5\r\n", .malformedSize), ("0x5\r\n", .malformedSize),
@@ -180,7 +180,7 @@ struct ChunkedDecoderTests {
         #expect(decode("5;" + String(repeating: "a", count: 254)).error == .sizeLineTooLong)
     }
 
-    @Test("the trailer section is limited in bytes and fields")
+    @Test("the trailer section is limited in bytes and headers")
     func trailerLimits() {
         let limits = HeadLimits(headerSize: 20, headerFields: 2)
         var rules = TrailerRules()
@@ -200,7 +200,7 @@ struct ChunkedDecoderTests {
         }
     }
 
-    @Test("the end is told again, and nothing more is consumed")
+    @Test("after the end, the decoder repeats the end event and consumes nothing")
     func afterTheEnd() {
         var decoder = ChunkedDecoder()
         let guarded = GuardedBytes(latin1("0\r\n\r\n"))

@@ -32,7 +32,7 @@ struct ChunkedTrials {
         maker.pieces(of: content).map(\.count)
     }
 
-    @Test("however a valid body is split, its payload and what is forwarded stay the same")
+    @Test("splitting a valid body does not change its payload or output")
     func splits() async throws {
         try await tryInputs(300) { maker in
             let body = body(&maker)

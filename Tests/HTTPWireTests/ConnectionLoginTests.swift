@@ -1,10 +1,10 @@
 import HTTPWire
 import Testing
 
-@Suite("Logins that count for a connection")
+@Suite("Connection-oriented authentication")
 struct ConnectionLoginTests {
     @Test(
-        "a request logs its connection in by NTLM or Negotiate, and by nothing else",
+        "only NTLM and Negotiate authenticate a connection",
         arguments: [
             ("Authorization: NTLM TlRMTVNTUAABAAAA", true), ("authorization: negotiate YII=", true),
             ("AUTHORIZATION: Ntlm", true), ("Authorization: Basic TlRMTQ==", false),
@@ -18,7 +18,7 @@ struct ConnectionLoginTests {
     }
 
     @Test(
-        "an answer offers it by any of its challenges, in the field of its status",
+        "any challenge in the header that matches the status can offer it",
         arguments: [
             (401, "WWW-Authenticate: NTLM", true), (401, "WWW-Authenticate: Basic realm=\"a\", Negotiate", true),
             (401, "WWW-Authenticate: Basic realm=\"a\"\r\nwww-authenticate: ntlm TlRM", true),

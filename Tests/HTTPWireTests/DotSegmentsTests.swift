@@ -3,7 +3,7 @@ import Testing
 
 @Suite("Dot segments of paths")
 struct DotSegmentsTests {
-    /// The path without dot segments, written into memory of just its size; nil when it is refused.
+    /// The path without dot segments, written into memory of just its size; nil when it is rejected.
     private func resolved(_ path: String) -> String? {
         Array(path.utf8).withUnsafeBytes { bytes in
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 1)
@@ -17,7 +17,7 @@ struct DotSegmentsTests {
     }
 
     @Test(
-        "they are resolved as RFC 3986 has it",
+        "dot segments are resolved according to RFC 3986",
         arguments: [
             ("/debian/./Packages", "/debian/Packages"), ("/a/b/c/./../../g", "/a/g"), ("/./a", "/a"), ("/a/.", "/a/"),
             ("/a/..", "/"), ("/a/b/..", "/a/"), ("/a/b/../", "/a/"), ("/..", "/"), ("/../../a", "/a"), ("/.", "/"),
@@ -32,7 +32,7 @@ struct DotSegmentsTests {
     }
 
     @Test(
-        "a path begins with two slashes only where it did before",
+        "resolution never introduces a leading double slash",
         arguments: [
             ("/x/..//a", "/a"), ("/.//a", "/a"), ("/..////a", "/a"), ("/x/..//", "/"), ("/x/../", "/"),
             ("//x/./y", "//x/y"),
@@ -44,7 +44,7 @@ struct DotSegmentsTests {
     }
 
     @Test(
-        "nor does it begin with a second slash that only some readers see",
+        "resolution rejects a leading encoded slash or backslash",
         arguments: ["/x/../%2fa", "/./%2Fa", "/x/../\\a", "/..//%5ca"]
     )
     func hiddenSlashes(path: String) {
@@ -52,7 +52,7 @@ struct DotSegmentsTests {
     }
 
     @Test(
-        "other paths have none",
+        "other paths have no dot segments",
         arguments: ["", "/", "*", "/a", "/...", "/a./.b", "/..;x", "/x%2f..%2fa", "/a\\..\\b", "/%2e%2", "/%252e/a"]
     )
     func others(path: String) {

@@ -2,7 +2,7 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("Text of fields without lines")
+@Suite("Header syntax")
 struct FieldTextTests {
     private func check(_ text: String, _ rule: (UnsafeRawBufferPointer) -> Bool) -> Bool {
         Array(text.utf8).withUnsafeBytes(rule)
@@ -11,22 +11,22 @@ struct FieldTextTests {
     @Test("names are tokens in lower case", arguments: ["a", "x-a", "content-length", "!#$%&'*+-.^_`|~09"])
     func names(name: String) { #expect(check(name, FieldText.isName)) }
 
-    @Test("others are no names", arguments: ["", "A", "x-A", "a b", "a:", "a\r\n", "a\0", "é", "a\t", "\u{7F}", "(a)"])
+    @Test("invalid names are rejected", arguments: ["", "A", "x-A", "a b", "a:", "a\r\n", "a\0", "é", "a\t", "\u{7F}", "(a)"])
     func noNames(name: String) { #expect(!check(name, FieldText.isName)) }
 
     @Test(
-        "values may hold all but control characters",
+        "values may contain anything except control characters",
         arguments: ["", "a", "a b", "a\tb", "é", ":;,\"\\", "12345678\t0"]
     )
     func values(value: String) { #expect(check(value, FieldText.isValue)) }
 
     @Test(
-        "white space around a value and control characters are refused",
+        "whitespace around a value and control characters are rejected",
         arguments: [" a", "a ", "\ta", "a\t", " ", "a\rb", "a\nb", "a\0b", "a\u{7F}", "12345678\n", "a\t\n1234567890"]
     )
     func noValues(value: String) { #expect(!check(value, FieldText.isValue)) }
 
-    @Test("every known field is found by its name")
+    @Test("every known header is found by its name")
     func knownFields() {
         let names = [
             "host": KnownField.host, "te": .te, "transfer-encoding": .transferEncoding,

@@ -3,9 +3,9 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("Single fields at random")
+@Suite("Header fuzz tests")
 struct FieldTrials {
-    @Test("a field that did not come as a line means the same once it is one")
+    @Test("a valid HTTP/2 header keeps its meaning as an HTTP/1.1 line")
     func linelessFields() async throws {
         let names = ["x-a", "a", "-", "_", "!", "A", ":", " ", "é", "\r\n", "0"]
         let values = ["a", " ", "\t", "b: c", "\"", ",", "é", "\r\n", "\n", "\0", "\u{7F}", "12345678"]
@@ -24,7 +24,7 @@ struct FieldTrials {
         #expect(taken > 100, "there are good ones")
     }
 
-    @Test("how often a request may be forwarded is a number up to a million, or not said")
+    @Test("Max-Forwards is nil or clamped to one million")
     func maxForwards() async throws {
         try await tryInputs(2_000) { maker in
             let value = maker.text(of: ["0", "1", "99", "00000", "9999999999", "-", "+", " ", "x", "."], below: 5)
@@ -32,13 +32,13 @@ struct FieldTrials {
             let parsed = try #require(ParsedHead(request: head))
             let digits = String(value.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
             let isNumber = !digits.isEmpty && digits.allSatisfy { "0"..."9" ~= $0 }
-            // What does not fit a number is more than a million.
+            // Values that overflow are clamped too.
             let expected = isNumber ? min(UInt64(digits) ?? .max, 1_000_000) : nil
             try #require(parsed.ask { $0.maxForwards(in: $1) } == expected, "\(value.debugDescription)")
         }
     }
 
-    @Test("a request's way is found among those of others, whatever white space they put in")
+    @Test("the CDN-Loop token is found among others regardless of whitespace")
     func loopMarks() async throws {
         let place = GuardedBytes(latin1("apus-1;listener=web;pool="))
         let pool = GuardedBytes(latin1("api"))

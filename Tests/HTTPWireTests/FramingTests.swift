@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Framing and the connection's fate")
+@Suite("Framing and keep-alive")
 struct FramingTests {
     private func request(_ fields: String, version: String = "1.1") throws -> RequestHead {
         try #require(ParsedHead(request: "POST / HTTP/\(version)\r\nHost: a\r\n\(fields)\r\n")).request
@@ -26,7 +26,7 @@ struct FramingTests {
     }
 
     @Test(
-        "a client keeps its connection by its version and Connection",
+        "request keep-alive depends on the version and Connection",
         arguments: [
             ("1.1", "", true), ("1.1", "Connection: close\r\n", false), ("1.1", "Connection: CLOSE\r\n", false),
             ("1.1", "Connection: keep-alive, close\r\n", false),
@@ -40,14 +40,14 @@ struct FramingTests {
         #expect(try request(fields, version: version).keepAlive == keepAlive)
     }
 
-    @Test("Connection options other than the usual ones name fields")
+    @Test("non-standard Connection options are header names")
     func connectionNames() throws {
         #expect(try !request("Connection: close, keep-alive, Upgrade\r\n").connectionNamesFields)
         #expect(try request("Connection: close, X-Mine\r\n").connectionNamesFields)
         #expect(try response("HTTP/1.1 200 OK\r\nConnection: X-Mine\r\n").connectionNamesFields)
     }
 
-    @Test("an expectation counts from HTTP/1.1 on")
+    @Test("Expect requires HTTP/1.1")
     func expectation() throws {
         #expect(try request("Expect: 100-Continue\r\n").expectsContinue)
         #expect(try !request("Expect: 100-continue\r\n", version: "1.0").expectsContinue)
@@ -83,7 +83,7 @@ struct FramingTests {
     }
 
     @Test(
-        "a backend's connection can be kept unless it says no or ends the body with it",
+        "a backend connection is reusable unless it asks to close or the body is close-delimited",
         arguments: [
             ("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n", true), ("HTTP/1.1 200 OK\r\n", false),
             ("HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n", false),

@@ -28,7 +28,7 @@ final class GuardedBytes {
     deinit { munmap(mapping, mappingSize) }
 }
 
-/// Runs a closure with such bytes.
+/// Calls a closure with a guarded copy of the bytes.
 func withGuardedBytes<Result>(
     _ content: some Sequence<UInt8>,
     _ body: (UnsafeRawBufferPointer) throws -> Result
@@ -37,10 +37,10 @@ func withGuardedBytes<Result>(
     return try withExtendedLifetime(guarded) { try body(guarded.bytes) }
 }
 
-/// The bytes of a text whose characters are all below U+0100, one byte each.
+/// Encodes a string as Latin-1.
 func latin1(_ text: String) -> [UInt8] { text.unicodeScalars.map { UInt8(truncatingIfNeeded: $0.value) } }
 
-/// The text whose characters are the given bytes.
+/// Decodes Latin-1 bytes.
 func text(_ bytes: some Sequence<UInt8>) -> String {
     var text = ""
     for byte in bytes { text.unicodeScalars.append(Unicode.Scalar(byte)) }

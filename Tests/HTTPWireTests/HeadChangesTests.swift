@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Changes of routes to heads")
+@Suite("Route header edits")
 struct HeadChangesTests {
     private let forwarded =
         "X-Forwarded-For: 203.0.113.7\r\nX-Forwarded-Proto: http\r\nX-Forwarded-Host: a\r\n"
@@ -16,7 +16,7 @@ struct HeadChangesTests {
         RequestChanges(fields: HeadChanges(dropped: dropped, lines: lines), host: nil, path: nil)
     }
 
-    @Test("all that does not frame the request is left out at a word")
+    @Test("* removes all headers except framing headers")
     func dropsAll() throws {
         let dropped = "Cookie: a=b\r\nX-A: 1\r\nAuthorization: x\r\n"
         let request = "POST / HTTP/1.1\r\nHost: a\r\n\(dropped)Content-Length: 0\r\nAccept: */*\r\n\r\n"
@@ -24,7 +24,7 @@ struct HeadChangesTests {
         #expect(try rewritten(request, fields(drop: ["*"], ("X-B", "2"))) == expected)
     }
 
-    @Test("names are left out in any case, and only whole names")
+    @Test("removal is case-insensitive and matches whole names")
     func drops() throws {
         let request = "GET / HTTP/1.1\r\nHost: a\r\nX-A: 1\r\nx-ab: 2\r\nX-a:3\r\nB: 4\r\n\r\n"
         let expected = "GET / HTTP/1.1\r\nHost: a\r\nx-ab: 2\r\nB: 4\r\n\(forwarded)\r\n"
@@ -35,7 +35,7 @@ struct HeadChangesTests {
         #expect(try rewritten(longer, fields(drop: [long])) == kept)
     }
 
-    @Test("lines come behind what is there, and Connection cannot take them away")
+    @Test("added headers come last and cannot be removed by Connection")
     func adds() throws {
         let request = "GET / HTTP/1.1\r\nConnection: X-A\r\nHost: a\r\nX-A: 1\r\n\r\n"
         let expected = "GET / HTTP/1.1\r\nHost: a\r\nX-A: 2\r\nX-A: 3\r\n\(forwarded)\r\n"
@@ -43,7 +43,7 @@ struct HeadChangesTests {
     }
 
     @Test(
-        "fields that are the node's own can be changed one by one",
+        "proxy-generated headers can be overridden individually",
         arguments: ["x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "via"]
     )
     func ownFields(name: String) throws {
@@ -55,7 +55,7 @@ struct HeadChangesTests {
     }
 
     @Test(
-        "a path is replaced in every form of a target",
+        "the path is rewritten in every target form",
         arguments: [
             ("GET /api/x?y HTTP/1.1", "GET /v1/x?y HTTP/1.1"), ("GET /api HTTP/1.0", "GET /v1 HTTP/1.1"),
             ("GET http://a/api?y HTTP/1.1", "GET /v1?y HTTP/1.1"), ("OPTIONS * HTTP/1.1", "OPTIONS * HTTP/1.1"),
@@ -67,7 +67,7 @@ struct HeadChangesTests {
         #expect(try rewritten("\(line)\r\n\(host)\r\n", changes) == "\(expected)\r\n\(host)\(forwarded)\r\n")
     }
 
-    @Test("a host is written once, and what grows stays within the bound")
+    @Test("Host is written once and the output stays within the size bound")
     func hosts() throws {
         let host = String(repeating: "h", count: 250)
         let path = "/" + String(repeating: "p", count: 4_000)
@@ -83,7 +83,7 @@ struct HeadChangesTests {
         }
     }
 
-    @Test("an expectation that was met goes")
+    @Test("Expect is removed once the proxy has handled it")
     func expectation() throws {
         let request = "PUT / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1\r\n\r\n"
         let expected = "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\(forwarded)\r\n"

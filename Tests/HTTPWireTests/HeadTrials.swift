@@ -82,7 +82,7 @@ struct HeadTrials {
         }
     }
 
-    @Test("whatever is made of a backend's head is a clean one")
+    @Test("lenient parsing always yields a valid head")
     func looseResponses() async throws {
         var understood = 0
         try await tryInputs(4_000) { maker in
@@ -101,7 +101,7 @@ struct HeadTrials {
         #expect(understood > 100, "mutations leave enough to look at")
     }
 
-    @Test("a head is judged alike whether it comes whole or in pieces")
+    @Test("a head parses the same whole or in parts")
     func pieces() async throws {
         try await tryInputs(2_000) { maker in
             let content = maker.mutated(latin1(maker.element(Self.requests)), changes: 2, pieces: Self.pieces)
@@ -112,13 +112,13 @@ struct HeadTrials {
                 available += piece
                 last = requestOutcome(available)
             }
-            // A head that is refused may have another fault in its first part than as a whole.
+            // A prefix of an invalid head may fail with a different error.
             if case .failed = last, case .failed = whole { return }
             try #require(last == whole, "\(text(content).debugDescription)")
         }
     }
 
-    @Test("bytes at random are never read beyond their end")
+    @Test("random input causes no out-of-bounds reads")
     func noise() async throws {
         try await tryInputs(5_000) { maker in
             let content = maker.bytes(below: 64)

@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Marks against loops")
+@Suite("CDN-Loop tokens")
 struct LoopMarkTests {
     private let place = GuardedBytes(latin1(LoopMark.place(node: "apus-1", listener: "web")))
     private let pool = GuardedBytes(latin1("api"))
@@ -13,7 +13,7 @@ struct LoopMarkTests {
     }
 
     @Test(
-        "a request that has taken the same way is known, however the field was handed on",
+        "a loop is detected however the header was reformatted",
         arguments: [
             "CDN-Loop: apus-1;listener=web;pool=api\r\n", "cdn-loop: apus-1; listener=web ;pool = api \r\n",
             "CDN-Loop: other.example; x=1, apus-1;listener=web;pool=api, last\r\n",
@@ -25,7 +25,7 @@ struct LoopMarkTests {
     }
 
     @Test(
-        "other ways, other nodes and other fields are none",
+        "other pools, listeners, nodes and headers are not loops",
         arguments: [
             "", "CDN-Loop: apus-1;listener=web;pool=ap\r\n", "CDN-Loop: apus-1;listener=web;pool=api2\r\n",
             "CDN-Loop: apus-2;listener=web;pool=api\r\n", "CDN-Loop: apus-1;listener=other;pool=api\r\n",
@@ -36,7 +36,7 @@ struct LoopMarkTests {
         #expect(try !hasTaken(fields))
     }
 
-    @Test("a request is marked behind whatever marks it has, and Via is there only where it has a name")
+    @Test("the token is appended to existing ones, and Via is added only if configured")
     func written() throws {
         let request = "GET / HTTP/1.1\r\nConnection: cdn-loop\r\nHost: a\r\nCDN-Loop: other\r\nVia: 1.1 b\r\n\r\n"
         let head = try #require(ParsedHead(request: request))

@@ -1,10 +1,10 @@
 import HTTPWire
 import Testing
 
-/// Heads of backends that keep to no rule, and what nginx and HAProxy make of them.
-@Suite("Heads of backends that are not strict")
+/// Malformed backend heads, with the interpretation of nginx and HAProxy.
+@Suite("Lenient response parsing")
 struct LooseHeadTests {
-    /// A head, what it is taken for, and whether the connection may serve another exchange.
+    /// A head, its repaired form, and whether the connection stays reusable.
     struct Loose: CustomTestStringConvertible, Sendable {
         let content: String
         let clean: String
@@ -19,7 +19,7 @@ struct LooseHeadTests {
         var testDescription: String { content.debugDescription }
     }
 
-    /// Fields of which one breaks a rule, and those that are left of them.
+    /// An example with malformed headers and their repaired form.
     private static func with(_ fields: String, _ clean: String, isKept: Bool = true) -> Loose {
         let clean = clean.isEmpty ? "" : clean + "\r\n"
         return Loose("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", "HTTP/1.1 200 OK\r\n\(clean)", isKept: isKept)
@@ -71,7 +71,7 @@ struct LooseHeadTests {
         with("Connection: close, a b\r\n\(length)", length, isKept: false),
     ]
 
-    /// What a client gets of the head, and whether the connection is kept; nil when it is refused.
+    /// The repaired head and whether the connection is reusable; nil if rejected.
     private func read(_ content: String, limits: HeadLimits = generousLimits) -> (clean: String, isKept: Bool)? {
         let parser = HeadParser()
         let guarded = GuardedBytes(latin1(content + "rest"))
@@ -85,7 +85,7 @@ struct LooseHeadTests {
         return again.map { (text($0.rewrittenResponse()), parser.response.keepAlive) }
     }
 
-    @Test("what has one good meaning gets that, and goes on clean", arguments: all)
+    @Test("unambiguous violations are repaired", arguments: all)
     func understood(_ loose: Loose) throws {
         let read = try #require(self.read(loose.content))
         #expect(read.clean == loose.clean + "\r\n")
@@ -93,7 +93,7 @@ struct LooseHeadTests {
     }
 
     @Test(
-        "what has none is refused for its own reason",
+        "other violations are rejected with the specific error",
         arguments: [
             ("garbage\r\n\r\n", HeadError.malformedStatusLine), ("SSH-2.0-x", .malformedStatusLine),
             ("http/1.1 200 OK\r\n\r\n", .malformedStatusLine), ("HTTP/1.1\r\n\r\n", .malformedStatusLine),
@@ -114,7 +114,7 @@ struct LooseHeadTests {
         #expect(outcome == .failed(error))
     }
 
-    @Test("no part of a head is taken for the whole", arguments: all)
+    @Test("a partial head is never treated as complete", arguments: all)
     func parts(_ loose: Loose) {
         let content = latin1(loose.content)
         for length in 0..<content.count {
@@ -126,7 +126,7 @@ struct LooseHeadTests {
         }
     }
 
-    @Test("the limits of heads hold")
+    @Test("head limits are enforced")
     func limits() {
         let content = latin1("HTTP/1.1 200 OK\nX: 1\nY: 2\n\n")
         func outcome(_ size: Int, _ fields: Int) -> HeadOutcome {

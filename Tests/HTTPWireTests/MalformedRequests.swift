@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-/// A head that must be refused.
+/// A head that must be rejected.
 struct MalformedHead: CustomTestStringConvertible, Sendable {
     let content: String
     let error: HeadError
@@ -14,11 +14,11 @@ struct MalformedHead: CustomTestStringConvertible, Sendable {
     var testDescription: String { "\(error): \(content.debugDescription)" }
 }
 
-/// Requests that are malformed or mean different things to different readers.
+/// Malformed or ambiguous requests.
 enum MalformedRequests {
     static let all = lines + targets + hosts + fieldLines + framing + connection
 
-    /// A request whose only fault is in the given field lines.
+    /// A request that is valid except for the given header lines.
     private static func with(_ fields: String, _ error: HeadError) -> MalformedHead {
         MalformedHead("POST / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n", error)
     }

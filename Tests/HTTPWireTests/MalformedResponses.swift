@@ -1,6 +1,6 @@
 import HTTPWire
 
-/// Responses that are malformed or mean different things to different readers.
+/// Malformed or ambiguous responses.
 enum MalformedResponses {
     private static func with(_ fields: String, _ error: HeadError) -> MalformedHead {
         MalformedHead("HTTP/1.1 200 OK\r\n\(fields)\r\n\r\n", error)

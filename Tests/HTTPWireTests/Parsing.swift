@@ -64,7 +64,7 @@ final class ParsedHead {
     /// The text of a range of the head.
     func text(_ range: ByteRange) -> String { HTTPWireTests.text(range.slice(of: guarded.bytes)) }
 
-    /// All fields, as pairs of name and value.
+    /// All headers, as pairs of name and value.
     var fields: [[String]] {
         (0..<parser.fieldCount).map { [text(parser.field($0).name), text(parser.field($0).value)] }
     }
@@ -142,7 +142,7 @@ final class ParsedHead {
         }
     }
 
-    /// The same with a Strict-Transport-Security of this node's own.
+    /// The rewritten response with the proxy's Strict-Transport-Security.
     func rewrittenResponse(strictTransport: String, changes: HeadChanges? = nil) -> [UInt8] {
         let value = GuardedBytes(latin1(strictTransport))
         return withExtendedLifetime(value) {

@@ -28,7 +28,7 @@ struct PathTrials {
         return output
     }
 
-    /// The path without dot segments, written into memory of just its size; nil when it is refused.
+    /// The path without dot segments, written into memory of just its size; nil when it is rejected.
     private func resolved(_ path: String) -> String? {
         withGuardedBytes(path.utf8) { bytes in
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 1)
@@ -47,12 +47,12 @@ struct PathTrials {
             try #require(found.hasPrefix("/") && !hasDotSegments(found), "\(path)")
             if !hasDotSegments(path) { try #require(found == path) }
             try #require(!found.hasPrefix("//") || path.hasPrefix("//"), "\(path)")
-            // The reference knows no escapes, and keeps empty segments that come to stand first.
+            // The reference does not decode escapes, and keeps leading empty segments.
             if !path.contains("%2"), !path.contains("//") { try #require(found == withoutDotSegments(path), "\(path)") }
         }
     }
 
-    /// A path as it is compared, step by step over the whole of it.
+    /// A naive reference implementation of path normalization.
     private func compared(_ path: [UInt8]) -> [UInt8] {
         var kept: [UInt8] = []
         var isParameter = false
@@ -85,7 +85,7 @@ struct PathTrials {
         return result
     }
 
-    @Test("a path is compared without escapes, parameters and doubled slashes; a clear one never goes up")
+    @Test("normalization matches the reference, and unambiguous paths have no .. segment")
     func comparison() async throws {
         var clear = 0
         try await tryInputs(4_000) { maker in

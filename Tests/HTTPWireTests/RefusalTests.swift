@@ -1,19 +1,19 @@
 import HTTPWire
 import Testing
 
-@Suite("Refusal of malformed heads")
+@Suite("Rejection of malformed heads")
 struct RefusalTests {
-    @Test("a malformed or ambiguous request is refused for its own reason", arguments: MalformedRequests.all)
+    @Test("a malformed or ambiguous request is rejected with the specific error", arguments: MalformedRequests.all)
     func malformedRequest(_ head: MalformedHead) {
         #expect(requestOutcome(head.content) == .failed(head.error))
     }
 
-    @Test("a malformed or ambiguous response is refused for its own reason", arguments: MalformedResponses.all)
+    @Test("a malformed or ambiguous response is rejected with the specific error", arguments: MalformedResponses.all)
     func malformedResponse(_ head: MalformedHead) {
         #expect(responseOutcome(head.content) == .failed(head.error))
     }
 
-    @Test("what is refused whole is never accepted in part")
+    @Test("no prefix of a malformed head is accepted")
     func noPrefixOfAMalformedHeadIsAccepted() {
         for head in MalformedRequests.all {
             let content = latin1(head.content)
@@ -35,7 +35,7 @@ struct RefusalTests {
         for error in HeadError.allCases { #expect(error.status == others[error] ?? 400) }
     }
 
-    @Test("a bare line feed is refused before the head is whole")
+    @Test("a bare line feed is rejected before the head is whole")
     func earlyRefusal() {
         #expect(requestOutcome("GET / HTTP/1.1\n") == .failed(.bareLineFeed))
         #expect(requestOutcome("GET / HTTP/1.1\r\nHost: a\n") == .failed(.bareLineFeed))
@@ -44,7 +44,7 @@ struct RefusalTests {
     }
 }
 
-@Suite("Limits of heads")
+@Suite("Head limits")
 struct HeadLimitTests {
     private let request = "GET / HTTP/1.1\r\nHost: a\r\nX: y\r\n\r\n"
 
@@ -58,7 +58,7 @@ struct HeadLimitTests {
         #expect(requestOutcome(request + String(repeating: "b", count: 100), limits: exact) == .complete(length: size))
     }
 
-    @Test("an incomplete head that has reached the limit is refused at once")
+    @Test("an incomplete head that has reached the limit is rejected at once")
     func incompleteAtTheLimit() {
         let limits = HeadLimits(headerSize: 20, headerFields: 10)
         #expect(requestOutcome("GET /1234567890 HTT", limits: limits) == .incomplete)
@@ -66,7 +66,7 @@ struct HeadLimitTests {
         #expect(requestOutcome("GET / HTTP/1.1\r\nHost", limits: limits) == .failed(.headTooLarge))
     }
 
-    @Test("a target that does not fit the limit is refused for that", arguments: ["", "\r\n"])
+    @Test("an oversized target is reported as targetTooLong", arguments: ["", "\r\n"])
     func target(before: String) {
         let limits = HeadLimits(headerSize: 20, headerFields: 10)
         #expect(requestOutcome("\(before)GET /123456789012345", limits: limits) == .failed(.targetTooLong))
@@ -77,7 +77,7 @@ struct HeadLimitTests {
         )
     }
 
-    @Test("as many fields as the limit are accepted, one more is not")
+    @Test("as many headers as the limit are accepted, one more is not")
     func fields() {
         let one = HeadLimits(headerSize: 100, headerFields: 1)
         let two = HeadLimits(headerSize: 100, headerFields: 2)

@@ -11,7 +11,7 @@ struct RequestRewriteTests {
         text(try #require(ParsedHead(request: request)).rewrittenRequest())
     }
 
-    @Test("an ordinary request keeps its lines and gains what tells of client and hop")
+    @Test("an ordinary request keeps its headers and gains forwarding headers")
     func ordinary() throws {
         let request = "GET /x?y HTTP/1.1\r\nHost: a\r\nAccept:  */*\r\nuser-agent:b\r\n"
         #expect(try rewritten(request + "\r\n") == request + forwarded + "\r\n")
@@ -40,7 +40,7 @@ struct RequestRewriteTests {
         #expect(try rewritten("GET /x HTTP/1.1\r\nHost:\r\n\r\n") == "GET /x HTTP/1.1\r\nHost:\r\n" + host)
     }
 
-    @Test("the hop's own fields and those that Connection names go")
+    @Test("hop-by-hop headers and those listed in Connection are removed")
     func hopByHop() throws {
         let request = """
             GET / HTTP/1.1\r
@@ -64,7 +64,7 @@ struct RequestRewriteTests {
         #expect(try rewritten(request) == "GET / HTTP/1.1\r\n" + kept + forwarded + "\r\n")
     }
 
-    @Test("Connection cannot remove what frames or routes a request")
+    @Test("Connection cannot remove framing or routing headers")
     func protectedFields() throws {
         let request = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\nExpect: 100-continue\r\n"
         let names = "Connection: Host, Content-Length, Transfer-Encoding, Expect, X-Forwarded-Host, Via\r\n"
@@ -109,7 +109,7 @@ struct RequestRewriteTests {
     }
 
     @Test(
-        "the port is the one that the client asked",
+        "X-Forwarded-Port is the requested port",
         arguments: [
             ("a:8080", "http", "8080"), ("a", "http", "80"), ("a", "https", "443"), ("a:", "https", "443"),
             ("[::1]:8443", "https", "8443"), ("[::1]", "http", "80"),
@@ -121,7 +121,7 @@ struct RequestRewriteTests {
     }
 
     @Test(
-        "what a client says of itself never gets through, however it is written",
+        "spoofed forwarding headers are removed in every spelling",
         arguments: [
             "X-Real-IP", "x-real-ip", "X_Real_IP", "X-Real_IP", "X_Real-IP", "X-Forwarded-Port", "X-Forwarded-Prefix",
             "X-FORWARDED-PREFIX", "X_Forwarded_Port", "X-Forwarded-Anything", "Forwarded",

@@ -27,7 +27,7 @@ struct RequestTests {
     }
 
     @Test(
-        "methods are told apart by case and name",
+        "methods are recognized case-sensitively",
         arguments: [
             ("GET", Method.get), ("HEAD", .head), ("POST", .post), ("PUT", .put), ("DELETE", .delete),
             ("OPTIONS", .options), ("TRACE", .trace), ("PATCH", .patch), ("get", .other), ("GETS", .other),
@@ -47,7 +47,7 @@ struct RequestTests {
     }
 
     @Test(
-        "an absolute form's authority goes before Host",
+        "an absolute-form authority overrides Host",
         arguments: [
             ("http://a.example/x?y", "a.example", "a.example", "/x", "y"),
             ("HTTP://a:80", "a:80", "a", "", ""), ("https://[::1]:443/", "[::1]:443", "[::1]", "/", ""),
@@ -98,14 +98,14 @@ struct RequestTests {
         #expect(new.request.minorVersion == 1)
     }
 
-    @Test("empty lines before the request line are passed over", arguments: ["\r\n", "\r\n\r\n"])
+    @Test("empty lines before the request line are skipped", arguments: ["\r\n", "\r\n\r\n"])
     func emptyLine(lines: String) throws {
         let head = try #require(ParsedHead(request: "\(lines)GET /x HTTP/1.1\r\nHost: a\r\n\r\nrest"))
         #expect(head.text(head.request.path) == "/x")
         #expect(head.parser.headLength == head.guarded.bytes.count - 4)
     }
 
-    @Test("each byte is allowed exactly where the grammar has it")
+    @Test("each byte is accepted exactly where the grammar allows it")
     func byteClasses() {
         let tokens = Set("!#$%&'*+-.^_`|~0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
         for byte in UInt8.min...UInt8.max {
@@ -127,7 +127,7 @@ struct RequestTests {
         }
     }
 
-    @Test("all known names are found in either case, and none that differs in a letter")
+    @Test("known names match case-insensitively, and near misses do not")
     func classification() throws {
         for (name, known) in knownNames {
             for spelling in [name, name.uppercased(), name.lowercased()] {
@@ -143,7 +143,7 @@ struct RequestTests {
                 #expect(try classified(other) == unknown(other), "\(other)")
             }
         }
-        // All but those that have no name of their own.
+        // Three cases have no fixed name.
         #expect(knownNames.count == KnownField.allCases.count - 3)
         for name in [
             "X-Forwarded-By", "x-forwarded-ports", "X-FORWARDED-PREFIXES", "X-Forwarded-Client-Cart", "X-Forwarded-X",
@@ -162,7 +162,7 @@ struct RequestTests {
         }
     }
 
-    /// What a name means that is not known itself.
+    /// The expected classification of a name that is not in the list.
     private func unknown(_ name: String) -> KnownField {
         let folded = name.lowercased().replacing(".", with: "-")
         guard name.count > 12 && folded.hasPrefix("x-forwarded-") || folded == "x-real-ip" else { return .other }
@@ -196,7 +196,7 @@ struct RequestTests {
         ("Strict-Transport-Security", .strictTransportSecurity),
     ]
 
-    @Test("a field is found by its name")
+    @Test("a header is found by its name")
     func firstField() throws {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nX-A: 1\r\nx-a: 2\r\nX-B: 3\r\n\r\n"))
         let name = GuardedBytes(latin1("x-a"))

@@ -26,7 +26,7 @@ struct ResponseRewriteTests {
         #expect(try rewritten("HTTP/1.1 299\r\n\r\n") == "HTTP/1.1 299 \r\n\r\n")
     }
 
-    @Test("the hop's own fields and those that Connection names go")
+    @Test("hop-by-hop headers and those listed in Connection are removed")
     func hopByHop() throws {
         let response = """
             HTTP/1.1 200 OK\r
@@ -43,7 +43,7 @@ struct ResponseRewriteTests {
         #expect(try rewritten(response) == "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nDate: now\r\n\r\n")
     }
 
-    @Test("who must change the protocol is told to which")
+    @Test("a 426 response keeps its Upgrade header")
     func upgradeRequired() throws {
         let response = "HTTP/1.1 426 X\r\nConnection: upgrade\r\nUpgrade: websocket\r\nContent-Length: 0\r\n"
         let written = "HTTP/1.1 426 X\r\nUpgrade: websocket\r\nContent-Length: 0\r\nConnection: Upgrade\r\n"
@@ -60,7 +60,7 @@ struct ResponseRewriteTests {
         #expect(try rewritten(response + "\r\n", .asIs, .keepAlive) == kept + "Connection: keep-alive\r\n\r\n")
     }
 
-    @Test("framing fields follow the framing asked for")
+    @Test("framing headers match the requested framing")
     func framing() throws {
         let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\nTrailer: Digest\r\n\r\n"
         let canonical = "HTTP/1.1 200 OK\r\nTrailer: Digest\r\nTransfer-Encoding: chunked\r\n\r\n"
@@ -74,7 +74,7 @@ struct ResponseRewriteTests {
     }
 
     @Test(
-        "1xx and 204 carry no framing fields, whatever is asked",
+        "1xx and 204 never have framing headers",
         arguments: ["100 Continue", "103 Early Hints", "204 No Content"],
         [DownstreamFraming.asIs, .chunked, .untilClose, .noBody]
     )
@@ -85,7 +85,7 @@ struct ResponseRewriteTests {
         }
     }
 
-    @Test("the answer to HEAD and 304 keep Content-Length and lose Transfer-Encoding")
+    @Test("HEAD and 304 responses keep Content-Length and drop Transfer-Encoding")
     func headAndNotModified() throws {
         for framing in [DownstreamFraming.asIs, .noBody] {
             let head = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n"

@@ -2,7 +2,7 @@ import HTTPWire
 import TestSupport
 import Testing
 
-@Suite("URLs as logs have them") struct ShownURLTests {
+@Suite("URL redaction") struct ShownURLTests {
     @Test(arguments: [
         ("/cb?code=SplxlOBeZQQYbYS6WxSbIA", "/cb?code=REDACTED"), ("/cb?code=x&state=y", "/cb?code=REDACTED&state=y"),
         ("/cb?state=y&code=x#a", "/cb?state=y&code=REDACTED#a"),
@@ -27,7 +27,7 @@ import Testing
     func secrets(url: String, shown: String) { #expect(ShownURL.text(url) == shown) }
 
     @Test(
-        "URLs within values are URLs, too",
+        "nested URLs are redacted too",
         arguments: [
             (
                 "/in?rd=https%3A%2F%2Fa%2Fb%3Ftoken%3Dx%26c%3Dd&e=f",
@@ -43,7 +43,7 @@ import Testing
     func nested(url: String, shown: String) { #expect(ShownURL.text(url) == shown) }
 
     @Test(
-        "all else stays as it came",
+        "other URLs are unchanged",
         arguments: [
             "/", "*", "", "/token=x/a", "/a?", "/a?token", "/a?token=", "/a?token=&b", "/a?code=404&x=1",
             "/a?zipcode=12345",

@@ -14,7 +14,7 @@ struct SplitTests {
         "HTTP/1.1 500 Went wrong\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n",
     ]
 
-    @Test("every part of a valid request is incomplete, the whole is complete", arguments: requests)
+    @Test("every proper prefix of a valid request is incomplete", arguments: requests)
     func requestPrefixes(_ request: String) {
         let content = latin1(request)
         for length in 0..<content.count { #expect(requestOutcome(Array(content[..<length])) == .incomplete) }
@@ -22,14 +22,14 @@ struct SplitTests {
         #expect(requestOutcome(content + latin1("\u{0}\n body")) == .complete(length: content.count))
     }
 
-    @Test("every part of a valid response is incomplete, the whole is complete", arguments: responses)
+    @Test("every proper prefix of a valid response is incomplete", arguments: responses)
     func responsePrefixes(_ response: String) {
         let content = latin1(response)
         for length in 0..<content.count { #expect(responseOutcome(Array(content[..<length])) == .incomplete) }
         #expect(responseOutcome(content) == .complete(length: content.count))
     }
 
-    @Test("once a part is refused, so is all that begins with it")
+    @Test("once a prefix is rejected, every longer input is too")
     func refusalIsFinal() {
         for head in MalformedRequests.all {
             let content = latin1(head.content)
@@ -43,7 +43,7 @@ struct SplitTests {
         }
     }
 
-    @Test("progress asks for few parses and misses no end", arguments: requests + responses)
+    @Test("scan progress triggers few parses and never misses the end", arguments: requests + responses)
     func progress(_ head: String) {
         let content = latin1(head)
         let guarded = GuardedBytes(content)
@@ -68,7 +68,7 @@ struct SplitTests {
         }
     }
 
-    @Test("progress leads to a parse at a bare line feed and at the size limit")
+    @Test("scan progress triggers a parse at a bare LF and at the size limit")
     func progressStops() {
         let guarded = GuardedBytes(latin1("GET / HTTP/1.1\r\nX: y\nZ"))
         func asks(_ first: Int, _ second: Int, _ limits: HeadLimits) -> Bool {
@@ -81,7 +81,7 @@ struct SplitTests {
         #expect(asks(15, 18, HeadLimits(headerSize: 18, headerFields: 1)))
     }
 
-    @Test("no bytes are no head")
+    @Test("empty input is incomplete")
     func nothing() {
         let empty = UnsafeRawBufferPointer(start: nil, count: 0)
         #expect(HeadParser().parseRequest(empty, limits: generousLimits) == .incomplete)

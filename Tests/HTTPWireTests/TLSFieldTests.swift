@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Fields that TLS brings")
+@Suite("TLS-related headers")
 struct TLSFieldTests {
     private func rewritten(
         _ fields: String,
@@ -27,7 +27,7 @@ struct TLSFieldTests {
         + "X-Forwarded-Port: 443\r\nX-Real-IP: 203.0.113.7\r\n"
 
     @Test(
-        "a client's word of its own certificate goes, in whatever case, and the true one comes",
+        "a spoofed X-Forwarded-Client-Cert is replaced in any letter case",
         arguments: ["X-Forwarded-Client-Cert", "x-forwarded-client-cert", "X-FORWARDED-CLIENT-CERT"]
     )
     func clientCertificate(name: String) throws {
@@ -41,7 +41,7 @@ struct TLSFieldTests {
         )
     }
 
-    @Test("a trusted proxy's word of its client's certificate stays where this node asks for none itself")
+    @Test("a trusted proxy's certificate header is kept unless this node requests certificates")
     func trustedProxy() throws {
         let field = "x-forwarded-client-cert: Hash=1\r\n"
         let kept = try rewritten(field, isPeerTrusted: true)
@@ -52,7 +52,7 @@ struct TLSFieldTests {
         #expect(own.contains("\r\nX-Forwarded-Client-Cert: Hash=2\r\n") && !own.contains("Hash=1"))
     }
 
-    @Test("a route may change what is said of the certificate", arguments: [false, true])
+    @Test("a route may override the certificate header", arguments: [false, true])
     func changed(isPeerTrusted: Bool) throws {
         let set = HeadChanges(dropped: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
         let other = HeadChanges(dropped: ["x-other"], lines: [])
@@ -71,7 +71,7 @@ struct TLSFieldTests {
     }
 
     @Test(
-        "names that only resemble it stay where X-Forwarded fields do",
+        "similar names are treated like other X-Forwarded headers",
         arguments: [
             "X-Forwarded-Client-Certs", "X-Forwarded-Client-Cer", "X-Forwarded-Xlient-Cert", "X-Forwarder-Client-Cert",
             "Y-Forwarded-Client-Cert", "X-Forwarded-Client-Xert", "Strict-Transport-Security",
@@ -85,7 +85,7 @@ struct TLSFieldTests {
         #expect(others.contains(line) == !name.hasPrefix("X-Forwarded-"))
     }
 
-    @Test("Strict-Transport-Security takes the place of the backend's own, and stays where there is none")
+    @Test("configured HSTS replaces the backend's, which is otherwise kept")
     func strictTransport() throws {
         let head = "HTTP/1.1 200 OK\r\nA: 1\r\nstrict-transport-security: max-age=1\r\nContent-Length: 0\r\n"
         let parsed = try #require(ParsedHead(response: head + "\r\n"))
@@ -103,7 +103,7 @@ struct TLSFieldTests {
         )
     }
 
-    @Test("changes tell whether they are about Strict-Transport-Security")
+    @Test("edits report whether they modify Strict-Transport-Security")
     func concernsStrictTransport() {
         #expect(HeadChanges(dropped: ["STRICT-transport-security"], lines: []).concernStrictTransport)
         #expect(HeadChanges(dropped: [], lines: [("Strict-Transport-Security", "x")]).concernStrictTransport)
@@ -111,7 +111,7 @@ struct TLSFieldTests {
     }
 
     @Test(
-        "names that only resemble it stay",
+        "names similar to Strict-Transport-Security are kept",
         arguments: [
             "Strict-Transport-Securitx", "Strict-Transport-Xecurity", "Strict-Xransport-Security",
             "Xtrict-Transport-Security",

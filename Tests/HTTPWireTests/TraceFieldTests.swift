@@ -1,11 +1,11 @@
 import HTTPWire
 import Testing
 
-@Suite("Fields of traces")
+@Suite("Trace context headers")
 struct TraceFieldTests {
     private let context = GuardedBytes(latin1("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
 
-    /// The request as a backend gets it, in as much memory as it may take.
+    /// The rewritten request, in a buffer of exactly the computed bound.
     private func written(_ fields: String, dropsState: Bool = false, changes: RequestChanges? = nil) throws -> String {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
         let address = GuardedBytes(latin1("203.0.113.7"))
@@ -29,7 +29,7 @@ struct TraceFieldTests {
         }
     }
 
-    @Test("a context takes the place of all that the request has")
+    @Test("a new traceparent replaces all existing ones")
     func replaced() throws {
         let own = "traceparent: \(text(Array(context.bytes)))\r\n"
         let written = try written("TraceParent: x\r\nX: y\r\ntraceparent: z\r\nTraceState: a=b\r\n")
@@ -38,7 +38,7 @@ struct TraceFieldTests {
         #expect(try !self.written("TraceState: a=b\r\n", dropsState: true).contains("TraceState"))
     }
 
-    @Test("a route that removes the field has the last word")
+    @Test("a route that removes traceparent takes precedence")
     func removed() throws {
         let fields = HeadChanges(dropped: ["traceparent"], lines: [])
         let changes = RequestChanges(fields: fields, host: nil, path: nil, prefix: "")

@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Changes of the protocol")
+@Suite("Protocol upgrades")
 struct UpgradeProtocolsTests {
     private func wanted(_ fields: String, of names: [String], line: String = "GET / HTTP/1.1") throws -> String? {
         let head = try #require(ParsedHead(request: "\(line)\r\nHost: a\r\n\(fields)\r\n"))
@@ -9,7 +9,7 @@ struct UpgradeProtocolsTests {
     }
 
     @Test(
-        "a backend is asked for the first protocol that the client names and that is allowed",
+        "the first allowed protocol in the client's list is requested",
         arguments: [
             ("websocket", "websocket"), ("WebSocket", "WebSocket"), (" , h2c,\tchat/2 ,websocket", "chat/2"),
             ("Chat/2", "Chat/2"), ("chat", nil), ("chat/20", nil), ("h2c", nil), ("", nil), (",", nil),
@@ -22,7 +22,7 @@ struct UpgradeProtocolsTests {
         #expect(try wanted(fields, of: []) == nil)
     }
 
-    @Test("who asks has no body, and for a WebSocket says GET")
+    @Test("an upgrade request has no body, and WebSocket requires GET")
     func requests() throws {
         let fields = "Connection: Upgrade\r\nUpgrade: websocket, chat\r\n"
         let names = ["websocket", "chat"]
@@ -35,7 +35,7 @@ struct UpgradeProtocolsTests {
     }
 
     @Test(
-        "an answer changes to the one protocol that it names",
+        "a response must upgrade to exactly the requested protocol",
         arguments: [
             ("Connection: upgrade\r\nUpgrade: WebSocket", true), ("Connection: upgrade\r\nUpgrade: , websocket", true),
             ("Connection: upgrade\r\nUpgrade: websocket, websocket", false), ("Upgrade: websocket", false),

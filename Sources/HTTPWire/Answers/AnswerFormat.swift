@@ -1,10 +1,10 @@
-/// The forms in which an answer of the node's own can be written.
+/// The body format of a locally generated response.
 package enum AnswerFormat: Sendable, CaseIterable {
     /// A line of plain text, for clients that accept anything.
     case text
     /// `application/problem+json` (RFC 9457).
     case json
-    /// A page for people.
+    /// An HTML page, for browsers.
     case html
 
     /// The value of `Content-Type`.
@@ -16,7 +16,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
         }
     }
 
-    /// The media types that a client names it by.
+    /// The media types that select this format in Accept.
     private var mediaTypes: [StaticString] {
         switch self {
         case .text: ["text/plain"]
@@ -25,7 +25,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
         }
     }
 
-    /// How much a client wants a format: compared first by its quality value, then by how exactly it is named, then by how early.
+    /// A client's preference for a format, ordered by q-value, then specificity, then position in the list.
     private struct Rank: Comparable {
         var quality = 0
         var precision = -1
@@ -36,12 +36,14 @@ package enum AnswerFormat: Sendable, CaseIterable {
         }
     }
 
-    /// The format that a client wants most; of several that it wants alike, the first.
+    /// Negotiates the response format.
+    ///
+    /// Ties go to the first of `formats`.
     ///
     /// - Parameters:
-    ///   - accept: The value of Accept; empty for a client that takes anything.
-    ///   - formats: The formats to choose from, best first.
-    /// - Returns: Nil where it wants none of them.
+    ///   - accept: The Accept header value; empty accepts anything.
+    ///   - formats: The available formats, in order of preference.
+    /// - Returns: Nil if none is acceptable.
     package static func preferred(by accept: UnsafeRawBufferPointer, among formats: [Self]) -> Self? {
         guard !accept.isEmpty else { return formats.first }
         let ranges = Array(QualityList(accept))
@@ -55,7 +57,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
         return best?.format
     }
 
-    /// Whether the value of Accept is that of a browser that opens a page: it wants nothing more than HTML, and no JSON first.
+    /// Whether Accept looks like a browser navigation: HTML has the highest q-value and JSON is not listed first.
     package static func isPageWanted(by accept: UnsafeRawBufferPointer) -> Bool {
         let ranges = Array(QualityList(accept))
         let most = ranges.map(\.quality).max() ?? 0
@@ -64,7 +66,7 @@ package enum AnswerFormat: Sendable, CaseIterable {
         return best.contains("text/html") || best.contains("application/xhtml+xml")
     }
 
-    /// The most exact range that covers a type decides (RFC 9110 section 12.5.1).
+    /// Ranks a media type by the most specific range that matches it (RFC 9110 section 12.5.1).
     private static func rank(of type: StaticString, in ranges: [QualityList.Member]) -> Rank {
         let type = UnsafeRawBufferPointer(type)
         var rank = Rank()

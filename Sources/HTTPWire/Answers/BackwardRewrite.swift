@@ -1,55 +1,54 @@
-/// Rewrites URLs in a backend's answer to what the client knows, where the backend saw another host or path than the client asked
-/// for.
+/// Maps URLs in a backend response back to the host and path the client used, like nginx's `proxy_redirect`.
 ///
-/// That concerns Location, Content-Location and Refresh, and the domains and paths of cookies.
+/// Applies to Location, Content-Location, Refresh, and cookie domains and paths.
 package struct BackwardRewrite: Sendable {
-    /// What is rewritten besides the configured replacements.
+    /// The URIs to rewrite automatically, in addition to the configured replacements.
     package enum Scope: Sendable {
         case nothing
-        /// URIs with the host that only the backend saw, which clients cannot use.
+        /// URIs that contain the backend's internal host name, which clients cannot use.
         case hosts
-        /// All URIs, also those without a host.
+        /// All URIs, including relative ones.
         case all
     }
 
     package static let fields: [StaticString] = ["location", "set-cookie", "content-location", "refresh"]
 
-    /// A text that backends write, and what clients get.
+    /// A string in the backend's response and its client-facing replacement.
     package typealias Replacement = (from: String, to: String)
 
-    /// How the answered request was changed on its way to the backend.
+    /// Describes how the request was rewritten on its way to the backend.
     package struct Passage {
-        /// The route's changes of the request; nil for none.
+        /// The route's request rewrites, if any.
         package var changes: RequestChanges?
-        /// The host that the client asked for, with its port; empty where that is not known.
+        /// The requested host and port; empty if unknown.
         package var host: [UInt8] = []
-        /// Whether the client speaks TLS.
+        /// Whether the client uses TLS.
         package var isSecure = false
         package var isBackendSecure = false
-        /// The port that the client asked; nil where that is not known.
+        /// The port the client connected to; nil if unknown.
         package var port: Int?
-        /// The port at which the backend listens; nil for one without.
+        /// The backend's port, if it has one.
         package var backendPort: Int?
 
-        /// A request that nothing has changed.
+        /// Creates the context of an unmodified request.
         package init() {}
     }
 
     private let scope: Scope
-    /// The beginning of the client's path that the route replaced by another, without a final slash.
+    /// The client's path prefix that the route replaced, without a trailing slash.
     private let prefix: [UInt8]
     private let locations: [(from: [UInt8], to: [UInt8])]
     private let cookiePaths: [(from: [UInt8], to: [UInt8])]
     private let cookieDomains: [(from: [UInt8], to: [UInt8])]
 
-    /// The reverse of what a route does to requests.
+    /// Creates the inverse of a route's request rewrite.
     ///
     /// - Parameters:
-    ///   - scope: What is rewritten besides what follows.
-    ///   - prefix: The `path_prefix` that the route matches; nil without one.
-    ///   - locations: Beginnings of URIs.
-    ///   - cookiePaths: Beginnings of cookies' paths.
-    ///   - cookieDomains: Whole domains of cookies.
+    ///   - scope: The URIs to rewrite automatically.
+    ///   - prefix: The route's `path_prefix`, if any.
+    ///   - locations: URI prefix replacements.
+    ///   - cookiePaths: Cookie path prefix replacements.
+    ///   - cookieDomains: Exact cookie domain replacements.
     package init(
         _ scope: Scope,
         prefix: String? = nil,
@@ -67,7 +66,7 @@ package struct BackwardRewrite: Sendable {
         self.cookieDomains = bytes(cookieDomains)
     }
 
-    /// A backend's head with its URLs as the client knows them; nil where there is nothing to change.
+    /// Returns the response head with its URLs rewritten, or nil if nothing changes.
     package func head(_ head: UnsafeRawBufferPointer, of passage: Passage) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
@@ -103,7 +102,7 @@ package struct BackwardRewrite: Sendable {
             ? self.corrected(place, passage) : passage.changes.flatMap { self.location(text, place, $0, passage) }
     }
 
-    /// A URI of the client's host with the client's scheme and port.
+    /// Rewrites a URI on the requested host to use the client's scheme and port.
     private func corrected(_ place: URIPlace, _ passage: Passage) -> [UInt8]? {
         var path = place.path.first == Octet.slash ? Array(place.path) : [Octet.slash] + place.path
         if self.scope == .all, let changes = passage.changes { path = self.path(place.path, changes) ?? path }
@@ -133,17 +132,17 @@ package struct BackwardRewrite: Sendable {
         return host.isEmpty ? nil : Array("https://".utf8) + host + path
     }
 
-    /// A path as a reference that leads to no other host, whatever the path begins with.
+    /// Returns the path as a relative reference, guarding against a leading `//` being read as a host.
     private static func reference(_ path: [UInt8]) -> [UInt8] {
         path.count > 1 && RequestPath.isSlash(path[1]) ? [Octet.slash, Octet.dot] + path : path
     }
 
-    /// A backend's path, and what follows it, as the client asks for it; nil for one that it cannot ask for by this route.
+    /// Maps a backend path and query to the client's; nil if the path is not reachable through this route.
     private func path(_ path: UnsafeRawBufferPointer, _ changes: RequestChanges) -> [UInt8]? {
         let whole = path.first == Octet.slash ? Array(path) : [Octet.slash] + path
         guard let change = changes.path else { return whole }
         guard let own = change.prefix else { return nil }
-        // Backends may know the client's path, by X-Forwarded-Prefix.
+        // The backend may already use the client's path, learned from X-Forwarded-Prefix.
         let isKnown = Self.isPrefix(self.prefix, of: whole)
         if isKnown, self.prefix.count > own.count { return whole }
         if Self.isPrefix(own, of: whole) {
@@ -160,7 +159,7 @@ package struct BackwardRewrite: Sendable {
         return [Octet.slash, Octet.question, UInt8(ascii: "#")].contains(path[prefix.count])
     }
 
-    /// `5; url=/there`, as browsers read it.
+    /// Rewrites the URL in a Refresh value such as `5; url=/there`, parsed as browsers do.
     private func refresh(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
         guard let gap = text.firstIndex(where: { $0 == Octet.semicolon || $0 == Octet.comma }),
             let equals = text[gap...].firstIndex(of: Octet.equals),
@@ -183,7 +182,7 @@ package struct BackwardRewrite: Sendable {
         for (index, part) in text.split(separator: Octet.semicolon, omittingEmptySubsequences: false).enumerated() {
             let attribute = index > 0 ? self.attribute(UnsafeRawBufferPointer(rebasing: part), passage) : nil
             if attribute != nil { isChanged = true }
-            // Without a domain a cookie is for the host that the client asked for.
+            // Without Domain, the cookie applies to the requested host.
             if let attribute, attribute.isEmpty { continue }
             if index > 0 { output.append(Octet.semicolon) }
             output += attribute ?? Array(part)
@@ -191,7 +190,7 @@ package struct BackwardRewrite: Sendable {
         return isChanged ? output : nil
     }
 
-    /// The new text of a cookie's attribute; empty where it is removed, nil where it stays.
+    /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.
     private func attribute(_ text: UnsafeRawBufferPointer, _ passage: Passage) -> [UInt8]? {
         guard let equals = text.firstIndex(of: Octet.equals) else { return nil }
         let name = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
@@ -205,7 +204,7 @@ package struct BackwardRewrite: Sendable {
         guard self.scope == .all, let changes = passage.changes, value.first == Octet.slash,
             var path = self.path(value, changes)
         else { return nil }
-        // `/shop/` would not be for `/shop` itself.
+        // A cookie path of `/shop/` would not match `/shop` itself.
         if value.count == 1, path.count > 1 { path.removeLast() }
         return path.elementsEqual(value) ? nil : path
     }
@@ -219,13 +218,13 @@ package struct BackwardRewrite: Sendable {
             if isMeant { return to.isEmpty ? [] : Array(" Domain=".utf8) + to }
         }
         guard self.scope != .nothing, let host = passage.changes?.host, !host.isEmpty else { return nil }
-        // Browsers refuse a cookie for a host that they sent no request to.
+        // Browsers reject a cookie whose domain does not match the request.
         let isBackends = host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
         let isClients = passage.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
         return isBackends && !isClients ? [] : nil
     }
 
-    // MARK: Texts
+    // MARK: String helpers
 
     private static func replaceBeginning(
         of text: UnsafeRawBufferPointer,
@@ -241,10 +240,10 @@ package struct BackwardRewrite: Sendable {
 }
 
 extension BackwardRewrite.Passage {
-    /// Whether a URI has the host that the client asked with a scheme or a port at which only the backend is reached.
+    /// Whether a URI combines the requested host with a scheme or port that is only valid for the backend.
     ///
-    /// Backends that do not know that clients speak TLS, or that write their own port, send them there. Another port than these may be
-    /// another service of the same host.
+    /// This happens when a backend is unaware of TLS termination or writes its own port. Any other port may belong to a
+    /// different service on the same host.
     fileprivate func isMisplaced(_ place: URIPlace) -> Bool {
         guard !place.authority.isEmpty, !self.host.isEmpty, let port = place.port,
             self.host.withUnsafeBytes({ host in
@@ -258,17 +257,17 @@ extension BackwardRewrite.Passage {
         if place.isSecure == self.isSecure {
             return port != own && (port == self.backendPort || (self.isSecure && port == 80))
         }
-        // Who came without TLS may well be sent on to it.
+        // Redirecting a plaintext client to HTTPS may be intentional.
         if place.isSecure { return port == own || (port == self.backendPort && !self.isBackendSecure) }
         return [80, 443, own, self.backendPort].contains(port)
     }
 }
 
-/// The parts of a URI reference that tell where it leads.
+/// A URI reference split into scheme, authority and path.
 struct URIPlace {
-    /// Host and port; empty for a reference without.
+    /// The host and port; empty for a relative reference.
     let authority: UnsafeRawBufferPointer
-    /// What follows: path, query and fragment.
+    /// The path, query and fragment.
     let path: UnsafeRawBufferPointer
     let isSecure: Bool
 
@@ -290,7 +289,7 @@ struct URIPlace {
         return Int(String(decoding: self.authority[(host.count + 1)...], as: UTF8.self))
     }
 
-    /// Whether it leads to this host at this port; those of the schemes need not be written.
+    /// Whether the authority equals `host`, ignoring the scheme's default port.
     func isAt(_ host: [UInt8]) -> Bool {
         let port: StaticString = self.isSecure ? ":443" : ":80"
         func short(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {

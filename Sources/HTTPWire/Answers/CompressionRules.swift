@@ -1,26 +1,28 @@
-/// Decides which answers are compressed, and adapts their heads.
+/// Decides which responses to compress and adjusts their headers.
 package struct CompressionRules: Sendable {
-    /// What becomes of an answer.
+    /// How to handle a response.
     package enum Verdict {
         case leave
-        /// Its head is replaced by this one, and its body stays.
+        /// Replace the head and leave the body unchanged.
         case mark([UInt8])
-        /// Its head is replaced by this one, and its body has to be compressed and sent in chunks.
+        /// Replace the head, compress the body and send it chunked.
         case encode([UInt8])
     }
 
-    /// Codings that may be used, best first.
+    /// The enabled codings, in order of preference.
     package let codings: [ContentCoding]
-    /// Media types in lower case, each as the text before and after its `*`; without a `*`, the second is nil.
+    /// Lowercase media type patterns, split at the `*`.
+    ///
+    /// `end` is nil if there is no wildcard.
     private let types: [(start: [UInt8], end: [UInt8]?)]
     private let sizeMin: UInt64
 
-    /// Rules for answers.
+    /// Creates compression rules.
     ///
     /// - Parameters:
-    ///   - codings: Codings that may be used, best first.
-    ///   - types: Media types, in which one `*` stands for any text.
-    ///   - sizeMin: Bytes from which on it is worth while.
+    ///   - codings: The enabled codings, in order of preference.
+    ///   - types: Media types, each with at most one `*` wildcard.
+    ///   - sizeMin: The minimum body size to compress, in bytes.
     package init(codings: [ContentCoding], types: [String], sizeMin: Int) {
         self.codings = codings
         self.types = types.map { type in
@@ -30,14 +32,14 @@ package struct CompressionRules: Sendable {
         self.sizeMin = UInt64(max(0, sizeMin))
     }
 
-    /// Decides on an answer.
+    /// Decides whether to compress a response.
     ///
     /// - Parameters:
-    ///   - head: Its head as the client would get it.
-    ///   - coding: What the client wants; nil for an answer that is not to be compressed.
-    ///   - hasBody: False for the answer to HEAD, which has the same fields.
-    ///   - known: The tags of the client's cached copies, as it has named them in If-None-Match.
-    /// - Returns: Whether the answer is compressed, with its new head.
+    ///   - head: The response head as it would be sent uncompressed.
+    ///   - coding: The negotiated coding; nil disables compression.
+    ///   - hasBody: False for a response to HEAD, which gets the same headers.
+    ///   - cachedETags: The request's If-None-Match value.
+    /// - Returns: The action to take, with the new head.
     package func verdict(
         on head: UnsafeRawBufferPointer,
         coding: ContentCoding?,
@@ -47,18 +49,18 @@ package struct CompressionRules: Sendable {
         // The status follows `HTTP/1.1 `.
         let status = head.dropFirst(9).prefix(3)
         if status.elementsEqual("304".utf8) { return self.renewal(head, known: known()) }
-        // Ranges are those of the answer as the backend has it.
+        // Byte ranges refer to the uncompressed representation.
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .leave }
         let fields = EncodedFields(head)
         guard !fields.isFixed, fields.length.map({ $0 >= self.sizeMin }) ?? true,
             let type = fields.type, self.covers(type)
         else { return .leave }
         if let coding { return .encode(fields.head(in: coding, of: head, hasBody: hasBody)) }
-        // Other clients get the answer compressed, which caches have to know.
+        // Other clients get this response compressed, so caches need Vary.
         return fields.varies ? .leave : .mark(fields.marked(head))
     }
 
-    /// Whether answers of a type are compressed; parameters make no difference.
+    /// Whether a media type is configured for compression, ignoring its parameters.
     func covers(_ value: UnsafeRawBufferPointer) -> Bool {
         let type = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
         func has(_ text: [UInt8], at offset: Int) -> Bool {
@@ -71,9 +73,9 @@ package struct CompressionRules: Sendable {
         }
     }
 
-    /// The head of a 304 answer, which says that the client's cached copy is still good.
+    /// Handles a 304 response.
     ///
-    /// It has to name that copy by the tag that the client has, which is another one where the copy was compressed.
+    /// Its ETag must match the client's cached copy, which has a different ETag if it was compressed.
     private func renewal(_ head: UnsafeRawBufferPointer, known: [UInt8]) -> Verdict {
         guard let line = FieldLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
             let tag = EncodedTag.known(line.value, among: known)
@@ -84,23 +86,23 @@ package struct CompressionRules: Sendable {
     }
 }
 
-/// The fields of an answer that compressing it depends on or changes.
+/// The response headers that compression reads or changes.
 private struct EncodedFields {
     var type: UnsafeRawBufferPointer?
-    /// Bytes of the body; nil where the head does not say.
+    /// The Content-Length, if present.
     var length: UInt64?
-    /// Whether the body must stay as it is: it is compressed already, or something says so or depends on it.
+    /// Whether the body must not change: it is already encoded, marked no-transform, or a header depends on its bytes.
     var isFixed = false
-    /// Whether Vary says already that the answer depends on Accept-Encoding.
+    /// Whether Vary already covers Accept-Encoding.
     var varies = false
     private var isChunked = false
-    /// Lines that are wrong for a compressed answer, or written anew.
+    /// Header lines that compression removes or rewrites.
     private var dropped: [Range<Int>] = []
     private var tag: UnsafeRawBufferPointer?
 
     init(_ head: UnsafeRawBufferPointer) {
         for line in FieldLines(head) {
-            // By the first letter, since most fields are none of these.
+            // Dispatch on the first letter to skip most headers quickly.
             switch line.name.first.map(ASCII.lowered) {
             case UInt8(ascii: "c"): self.noteContent(line)
             case UInt8(ascii: "a") where line.isNamed("accept-ranges"): self.dropped.append(line.range)
@@ -138,7 +140,7 @@ private struct EncodedFields {
         QualityList(value).contains { member in names.contains { ASCII.equals(member.name, $0) } }
     }
 
-    /// The head with the fields of the compressed answer.
+    /// Returns the head of the compressed response.
     func head(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity(head.count + Self.addedMax)
@@ -148,7 +150,7 @@ private struct EncodedFields {
             copied = range.upperBound
         }
         if let tag = self.tag {
-            // A weak tag may stand for both.
+            // A weak ETag is valid for both representations.
             output += UnsafeRawBufferPointer("ETag: ")
             if tag.first == Octet.quote { output += EncodedTag.make(of: tag, in: coding) } else { output += tag }
             output += UnsafeRawBufferPointer("\r\n")
@@ -162,7 +164,7 @@ private struct EncodedFields {
         return output
     }
 
-    /// The head of an answer that other clients get compressed.
+    /// Returns the head with `Vary: Accept-Encoding` added.
     func marked(_ head: UnsafeRawBufferPointer) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity(head.count + Self.addedMax)
@@ -171,12 +173,12 @@ private struct EncodedFields {
         return output
     }
 
-    /// Adds Vary where the head needs it, and the empty line.
+    /// Appends Vary if needed, then the final empty line.
     private func end(_ output: inout [UInt8]) {
         if !self.varies { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
         output += UnsafeRawBufferPointer("\r\n")
     }
 
-    /// Bytes by which a head grows at most.
+    /// The maximum number of bytes added to a head.
     private static let addedMax = 100
 }

@@ -1,4 +1,4 @@
-/// The content codings by which the node compresses answers.
+/// The content codings supported for response compression.
 package enum ContentCoding: UInt8, Sendable, CaseIterable {
     /// RFC 1952.
     case gzip
@@ -13,12 +13,14 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
         }
     }
 
-    /// The coding that a client wants most; of several that it wants alike, the first.
+    /// Negotiates the content coding.
+    ///
+    /// Ties go to the first of `codings`.
     ///
     /// - Parameters:
-    ///   - accept: The value of Accept-Encoding; empty for a client that says nothing, which gets none.
-    ///   - codings: Those that there are, best first.
-    /// - Returns: Nil where the client wants none of them, or would rather have the answer as it is.
+    ///   - accept: The Accept-Encoding value; empty means no compression.
+    ///   - codings: The available codings, in order of preference.
+    /// - Returns: Nil if none is acceptable or the client prefers `identity`.
     package static func preferred(by accept: UnsafeRawBufferPointer, among codings: [Self]) -> Self? {
         guard !accept.isEmpty else { return nil }
         var best: (coding: Self, quality: Int)?
@@ -29,7 +31,7 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
         return best?.coding
     }
 
-    /// How much a client wants this coding; 0 where it would rather have the answer as it is.
+    /// The client's q-value for this coding, or 0 if it prefers `identity`.
     private func quality(in accept: UnsafeRawBufferPointer) -> Int {
         var named: Int?
         var (others, plain) = (0, 0)
@@ -47,7 +49,7 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
     }
 
     private func isNamed(_ name: UnsafeRawBufferPointer) -> Bool {
-        // RFC 9110 section 8.4.1.3 has `x-gzip` as a second name for gzip.
+        // `x-gzip` is an alias for gzip (RFC 9110 section 8.4.1.3).
         ASCII.equals(name, self.name) || (self == .gzip && ASCII.equals(name, "x-gzip"))
     }
 }

@@ -1,21 +1,21 @@
-/// The ETags of compressed answers: the backend's with the coding behind it, as in `"v1~gzip"`.
+/// ETags of compressed responses: the backend's ETag plus a coding suffix, as in `"v1~gzip"`.
 ///
-/// A compressed answer is not the bytes that the backend's tag names, so it has a tag of its own (RFC 9110 section 8.8.3.3). Backends
-/// get theirs back: many compare tags as texts, and with a weak one If-Match would never hold.
+/// A compressed response is a different representation and needs its own ETag (RFC 9110 section 8.8.3.3). The suffix is
+/// stripped from requests: many backends compare ETags as strings, and a weak ETag would never satisfy If-Match.
 package enum EncodedTag {
-    /// What stands at the end of such tags.
+    /// The suffix for each coding, including the closing quote.
     private static let endings = ContentCoding.allCases.map { Array("~\($0.name)\"".utf8) }
 
-    /// The tag of a compressed answer; `tag`: The backend's, in its quotes.
+    /// Builds the compressed response's ETag from the backend's quoted `tag`.
     static func make(of tag: some Collection<UInt8>, in coding: ContentCoding) -> [UInt8] {
         tag.dropLast() + Array("~\(coding.name)\"".utf8)
     }
 
-    /// The head of a request with its backend's own tags; nil where it names none of a compressed answer.
+    /// Returns the request head with the backend's original ETags, or nil if none has a coding suffix.
     package static func restored(_ head: UnsafeRawBufferPointer) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
-        // With a range, a match would make the client put bytes of the plain answer behind those of the compressed one.
+        // With Range, a match would make the client append uncompressed bytes to compressed ones.
         let hasRange = FieldLines(head).contains { $0.isNamed("range") }
         for line in FieldLines(head) {
             guard line.isNamed("if-none-match") || (line.isNamed("if-match") && !hasRange),
@@ -29,7 +29,7 @@ package enum EncodedTag {
         return copied == 0 ? nil : output + head[copied...]
     }
 
-    /// A list of tags as the backend knows them; nil where none is that of a compressed answer.
+    /// Strips the coding suffixes from a list of ETags; nil if there are none.
     package static func originals(of list: UnsafeRawBufferPointer) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
@@ -37,7 +37,7 @@ package enum EncodedTag {
             guard let ending = self.endings.first(where: { list[index...].starts(with: $0) }) else { continue }
             output += list[copied..<index]
             copied = index + ending.count - 1
-            // A proxy in front that compresses, too, makes tags weak.
+            // A downstream proxy that also compresses may have weakened the ETag.
             if let quote = output.lastIndex(of: Octet.quote), output[..<quote].suffix(2).elementsEqual("W/".utf8) {
                 output.removeSubrange((quote - 2)..<quote)
             }
@@ -45,16 +45,16 @@ package enum EncodedTag {
         return copied == 0 ? nil : output + list[copied...]
     }
 
-    /// The tag by which a client knows the answer that its backend calls `tag`; nil where it knows it by that.
+    /// Finds the compressed variant of the backend's `tag` in the If-None-Match `list`.
     ///
-    /// `list`: The tags that the client has named, in If-None-Match.
+    /// Returns nil if the list contains `tag` itself.
     static func known(_ tag: UnsafeRawBufferPointer, among list: [UInt8]) -> [UInt8]? {
         let members = list.split(separator: Octet.comma).map { member in
             member.withUnsafeBytes { Array(LooseField.trimmed($0)) }
         }
         guard !members.contains(Array(tag)) else { return nil }
         let names = ContentCoding.allCases.map { self.make(of: tag, in: $0) }
-        // Earlier releases made the tags of compressed answers weak, as others do.
+        // Earlier releases weakened the ETags of compressed responses, as other proxies do.
         let all = names + (names + [Array(tag)]).map { Array("W/".utf8) + $0 }
         return all.first { members.contains($0) }
     }

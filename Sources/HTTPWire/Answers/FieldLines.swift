@@ -1,26 +1,26 @@
-/// The field lines of a head that is known to be well-formed, since it was written here or parsed before.
+/// Iterates over the header lines of a head that was generated locally or has already been validated.
 package struct FieldLines: Sequence, IteratorProtocol {
     package struct Line {
-        /// Where the line lies in the head, its CRLF included.
+        /// The line's range in the head, including CRLF.
         package let range: Range<Int>
         package let name: UnsafeRawBufferPointer
-        /// The value, without the white space around it.
+        /// The value, without the whitespace around it.
         package let value: UnsafeRawBufferPointer
 
-        /// Whether the name is this one, given in lower case.
+        /// Compares the header name with a lowercase name, ignoring case.
         package func isNamed(_ lowercase: StaticString) -> Bool { ASCII.equals(self.name, lowercase) }
     }
 
     private let head: UnsafeRawBufferPointer
     private var position: Int
 
-    /// The lines of a head that begins with its first line.
+    /// Creates an iterator over `head`, skipping its start line.
     package init(_ head: UnsafeRawBufferPointer) {
         self.head = head
         self.position = Swift.min(FieldText.first(Octet.lineFeed, in: head, from: 0) + 1, head.count)
     }
 
-    /// The next field; nil at the empty line.
+    /// Returns the next header, or nil at the empty line.
     package mutating func next() -> Line? {
         let end = FieldText.first(Octet.lineFeed, in: self.head, from: self.position)
         guard end < self.head.count else { return nil }
@@ -35,9 +35,9 @@ package struct FieldLines: Sequence, IteratorProtocol {
         )
     }
 
-    /// All values of a field as one list; nil without the field.
+    /// Joins all values of a header with commas; nil if it is absent.
     ///
-    /// `name`: In lower case.
+    /// `name` must be lowercase.
     package static func list(of name: StaticString, in head: UnsafeRawBufferPointer) -> [UInt8]? {
         var list: [UInt8]?
         for line in Self(head) where line.isNamed(name) {

@@ -1,9 +1,9 @@
-/// The members of a list like that of Accept or Accept-Encoding, and how much each is wanted (RFC 9110 section 12.4.2).
+/// Parses a list with q-values, such as Accept or Accept-Encoding (RFC 9110 section 12.4.2).
 struct QualityList: Sequence, IteratorProtocol {
     /// A member without its parameters.
     struct Member {
         let name: UnsafeRawBufferPointer
-        /// Thousandths: 0 for what is not wanted, 1,000 for what is wanted most.
+        /// The q-value in thousandths, from 0 (not acceptable) to 1,000.
         let quality: Int
     }
 
@@ -24,7 +24,7 @@ struct QualityList: Sequence, IteratorProtocol {
         return nil
     }
 
-    /// Where the first member ends: at a comma that stands in no quotes.
+    /// The offset of the first unquoted comma, or the end of the list.
     private var memberEnd: Int {
         var isQuoted = false
         for (index, byte) in self.rest.enumerated() {
@@ -34,7 +34,9 @@ struct QualityList: Sequence, IteratorProtocol {
         return self.rest.count
     }
 
-    /// The number of a parameter `q`, 0 where that is none; nil for another parameter.
+    /// Parses a `q` parameter.
+    ///
+    /// Returns 0 if it is malformed and nil for any other parameter.
     private static func quality(_ parameter: UnsafeRawBufferPointer) -> Int? {
         let text = LooseField.trimmed(parameter)
         guard text.count >= 2, ASCII.lowered(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else { return nil }

@@ -1,17 +1,17 @@
 package import Base
 
-/// A network: the addresses that begin with the same bits.
+/// An IP network (CIDR block).
 package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
-    /// Its first address.
+    /// The network's first address.
     package let address: IPAddress
-    /// How many bits are compared, counted in the IPv6 form: 0 to 128.
+    /// The prefix length in IPv6 form: 0 to 128.
     package let prefix: Int
 
-    /// The network around an address.
+    /// Creates the network that contains an address.
     ///
     /// - Parameters:
-    ///   - address: An address of it.
-    ///   - prefix: How many bits are compared: 0 to 32 for an IPv4 address, 0 to 128 for another.
+    ///   - address: Any address in the network.
+    ///   - prefix: The prefix length: 0 to 32 for IPv4, 0 to 128 for IPv6.
     package init(_ address: IPAddress, prefix: Int) {
         let whole = address.isIPv4 ? prefix + 96 : prefix
         self.prefix = min(128, max(0, whole))
@@ -30,34 +30,36 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
         self.init(address, prefix: prefix)
     }
 
-    /// As people write it; a network of one address is that address.
+    /// The CIDR notation, or just the address for a single-address network.
     package var text: String {
         prefix == 128 ? address.text : "\(address.text)/\(address.isIPv4 ? prefix - 96 : prefix)"
     }
 
-    /// Its last address.
+    /// The network's last address.
     package var last: IPAddress {
         IPAddress(high: address.high | ~Self.mask(prefix), low: address.low | ~Self.mask(prefix - 64))
     }
 
-    /// Whether an address lies in it; an IPv4 address never lies in a network of IPv6, however large.
+    /// Whether the network contains an address.
+    ///
+    /// An IPv6 network never contains an IPv4 address.
     @inline(__always)
     package func contains(_ other: IPAddress) -> Bool {
         (address.high ^ other.high) & Self.mask(prefix) == 0 && (address.low ^ other.low) & Self.mask(prefix - 64) == 0
             && (prefix >= 96 || !other.isIPv4)
     }
 
-    /// The first `bits` bits of 64, none for fewer than 1, all for more.
+    /// A 64-bit mask with the top `bits` bits set, clamped to 0...64.
     @inline(__always)
     private static func mask(_ bits: Int) -> UInt64 {
         bits <= 0 ? 0 : bits >= 64 ? .max : ~0 << UInt64(64 - bits)
     }
 }
 
-/// A set of peers: those of some networks, and perhaps those that connect over Unix sockets.
+/// A set of IP networks, optionally including Unix socket peers.
 package struct AddressSet: Sendable, Equatable {
     package var networks: [IPNetwork]
-    /// Whether peers without an address belong to it: only Unix sockets have such.
+    /// Whether the set includes Unix socket peers, which have no IP address.
     package var hasUnix: Bool
 
     package init(_ networks: [IPNetwork] = [], hasUnix: Bool = false) {
@@ -65,10 +67,9 @@ package struct AddressSet: Sendable, Equatable {
         self.hasUnix = hasUnix
     }
 
-    /// Whether nobody belongs to it.
     package var isEmpty: Bool { networks.isEmpty && !hasUnix }
 
-    /// Whether a peer belongs to it; nil stands for one of a Unix socket.
+    /// Whether the set contains a peer; nil means a Unix socket peer.
     ///
     /// O(networks).
     package func contains(_ address: IPAddress?) -> Bool {

@@ -1,19 +1,21 @@
-/// Finds out who the client is from the fields that trusted proxies add.
+/// Determines the real client from the forwarding headers of trusted proxies.
 package enum ForwardedClient {
-    /// The most proxies that are followed: no real chain is a tenth as long.
+    /// The maximum number of proxy hops to follow.
+    ///
+    /// Real chains are under a tenth of this.
     package static let hopsMax = 64
 
-    /// The client of the last request, which a trusted proxy sent.
+    /// Resolves the client of the last parsed request, which came from a trusted proxy.
     ///
-    /// `Forwarded` (RFC 7239) counts in a request without `X-Forwarded-For`, `-Proto` and `-Host` only: a proxy that writes those
-    /// may pass on what its client says there.
+    /// `Forwarded` (RFC 7239) is used only if `X-Forwarded-For`, `-Proto` and `-Host` are all absent, because a proxy
+    /// that sets those may pass a spoofed `Forwarded` through.
     ///
     /// - Parameters:
-    ///   - parser: The parser of the request.
+    ///   - parser: The request's parser.
     ///   - bytes: The request's bytes.
-    ///   - peer: Who sent the request, and which of its fields are believed.
-    ///   - trusted: The proxies that are trusted.
-    /// - Returns: The client; whatever no trusted proxy tells is as in `peer`.
+    ///   - peer: The direct peer, and which of its headers are trusted.
+    ///   - trusted: The trusted proxies.
+    /// - Returns: The client. Values that no trusted proxy reports are taken from `peer`.
     package static func client(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
@@ -38,14 +40,14 @@ package enum ForwardedClient {
         return client
     }
 
-    /// The port that a host has; nil for one without.
+    /// The port in a `host:port` string, if any.
     private static func port(of host: UnsafeRawBufferPointer) -> UInt16? {
         guard let base = host.baseAddress else { return nil }
         let end = HostAndPort.hostEnd(base, from: 0, to: host.count)
         return end < 0 ? nil : UInt16(String(decoding: host[end...].dropFirst(), as: UTF8.self))
     }
 
-    /// The host that the client asked for by `Forwarded`, with a port if it names one; nil where there is none, or no valid one.
+    /// The host and optional port from `Forwarded`; nil if missing or invalid.
     package static func host(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
@@ -57,12 +59,11 @@ package enum ForwardedClient {
         return host
     }
 
-    /// The client's address and port; nil where no trusted proxy tells them.
+    /// The client's address and port; nil if no trusted proxy reports them.
     ///
-    /// Each proxy appends to `X-Forwarded-For` the address that it got the request from, so the list is read from its end: a
-    /// trusted proxy is believed about the address before it, and the first address that is not trusted is the client's. When all
-    /// are trusted, the first of all is. An entry that is no address (`unknown`, an obfuscated name) ends the search at the proxy
-    /// that added it.
+    /// Each proxy appends its peer to `X-Forwarded-For`, so the list is read right to left and the first untrusted
+    /// address is the client. If all are trusted, the leftmost is used. An entry that is not an address (`unknown`, an
+    /// obfuscated name) stops the search at the proxy that added it.
     private static func place(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
@@ -84,8 +85,7 @@ package enum ForwardedClient {
         return walk.place
     }
 
-    /// The element of `Forwarded` that tells of the client, found from its end in the same way; nil where the field does not
-    /// count.
+    /// The `Forwarded` element that describes the client, searched right to left; nil if the header is ignored.
     private static func element(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
@@ -99,7 +99,7 @@ package enum ForwardedClient {
         where parser.field(index).known == .forwarded {
             for element in ForwardedElement.all(of: parser.field(index).value.slice(of: bytes)).reversed() {
                 let goesOn = walk.step(element.place)
-                // A proxy that does not name its client may still tell the scheme and host.
+                // A proxy that hides the client address may still report the scheme and host.
                 found = element
                 found?.place = walk.place
                 if !goesOn { return found }
@@ -119,7 +119,9 @@ package enum ForwardedClient {
         var place: ProxyHeader.Place?
         var hops = 0
 
-        /// Goes back along a list of addresses; false when the client is found.
+        /// Walks an address list right to left.
+        ///
+        /// Returns false once the client is found.
         mutating func follow(_ value: UnsafeRawBufferPointer) -> Bool {
             var end = value.count
             while true {
@@ -143,10 +145,10 @@ package enum ForwardedClient {
 }
 
 extension HeadParser {
-    /// Whether the last request has a field of this kind.
+    /// Whether the last parsed request has this header.
     package func has(_ known: KnownField) -> Bool { (0..<fieldCount).contains { field($0).known == known } }
 
-    /// The value of the last request's first field of this kind; nil without one.
+    /// The first value of this header in the last parsed request, if any.
     func firstValue(of known: KnownField, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         for index in 0..<fieldCount where field(index).known == known { return field(index).value.slice(of: bytes) }
         return nil

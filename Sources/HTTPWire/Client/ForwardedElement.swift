@@ -1,15 +1,15 @@
-/// One element of `Forwarded`: what one proxy tells of whoever sent it the request (RFC 7239, section 4).
+/// One element of the `Forwarded` header, describing one proxy hop (RFC 7239, section 4).
 struct ForwardedElement {
-    /// `for`, where that is an address.
+    /// The `for` parameter, if it is an IP address.
     var place: ProxyHeader.Place?
-    /// `proto`.
+    /// The `proto` parameter.
     var scheme: UnsafeRawBufferPointer?
-    /// `host`.
+    /// The `host` parameter.
     var host: UnsafeRawBufferPointer?
 
-    /// The elements of a value, in order.
+    /// Parses a header value into its elements.
     ///
-    /// Commas and semicolons inside of quotes separate nothing. A value whose quotes are not closed is ignored.
+    /// Quoted commas and semicolons are not separators. A value with an unterminated quote is ignored.
     static func all(of value: UnsafeRawBufferPointer) -> [ForwardedElement] {
         var elements: [ForwardedElement] = []
         var current = ForwardedElement()

@@ -1,6 +1,6 @@
 import Base
 
-/// Addresses as `X-Forwarded-For` and the `for` of `Forwarded` (RFC 7239, section 6) write them.
+/// Parses the addresses in `X-Forwarded-For` and `Forwarded: for=` (RFC 7239, section 6).
 enum ForwardedNode {
     /// The address and port of `192.0.2.1`, `192.0.2.1:80`, `2001:db8::1`, `[2001:db8::1]` or `[2001:db8::1]:80`, with white
     /// space around it; nil for anything else.
@@ -32,7 +32,7 @@ enum ForwardedNode {
             && text.dropFirst().allSatisfy { ByteClass.isDigit($0) }
     }
 
-    /// Text without white space around it.
+    /// Trims leading and trailing whitespace.
     static func trimmed(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         var (start, end) = (0, text.count)
         while start < end, ByteClass.isBlank(text[start]) { start += 1 }

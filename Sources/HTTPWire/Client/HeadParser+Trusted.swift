@@ -1,7 +1,7 @@
-/// Forwards what a trusted proxy tells of the client, with the proxy itself appended.
+/// Passes on a trusted proxy's forwarding headers, appending the proxy's own address.
 extension HeadParser {
-    /// The fields that are not copied from a trusted proxy's request: those of the connection, those that are written anew, and
-    /// those that it may have passed on as its client sent them.
+    /// The headers not copied from a trusted proxy's request: hop-by-hop, regenerated, or possibly spoofed by its
+    /// client.
     @inline(never)
     func trustedDropped(_ rewrite: RequestRewrite) -> KnownFieldSet {
         var fields = Self.hopByHop
@@ -16,7 +16,7 @@ extension HeadParser {
         return fields
     }
 
-    /// Writes Forwarded with this hop appended, where the request has the field.
+    /// Writes Forwarded with this hop appended, if the request has that header.
     func writeHop(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
         guard writeValues(of: .forwarded, &writer, base, rewrite, before: "Forwarded: ") else { return }
         let isIPv6 = rewrite.peerAddress.contains(Octet.colon)
@@ -25,7 +25,7 @@ extension HeadParser {
         writer.write(isIPv6 ? "]\"\r\n" : "\r\n")
     }
 
-    /// Writes X-Forwarded-Prefix: the prefix that the route removes from the path, behind what a proxy before has removed.
+    /// Writes X-Forwarded-Prefix: any prefix stripped by an earlier proxy, followed by the one this route strips.
     func writePrefix(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
         guard let prefix = rewrite.changes?.prefix, !prefix.isEmpty else { return }
         writer.write("X-Forwarded-Prefix: ")
@@ -38,8 +38,9 @@ extension HeadParser {
         writer.write("\r\n")
     }
 
-    /// Writes the values of all fields of a kind, if they are believed, as one list with a comma behind each; says whether there
-    /// was one.
+    /// Writes all values of a trusted header, each followed by a comma.
+    ///
+    /// Returns whether any were written.
     func writeValues(
         of known: KnownField,
         _ writer: inout ByteWriter,

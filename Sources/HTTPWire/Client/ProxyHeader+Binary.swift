@@ -11,7 +11,7 @@ extension ProxyHeader {
         if bytes.count > 12, bytes[12] != 0x20, bytes[12] != 0x21 { return .failed(.unknownKind) }
         guard bytes.count >= fixedLength else { return .incomplete }
         let length = fixedLength + (Int(bytes[14]) << 8 | Int(bytes[15]))
-        // LOCAL: the front connects on its own behalf, as in a health check, and the rest means nothing.
+        // LOCAL: the load balancer's own connection, such as a health check. The rest is ignored.
         let isLocal = bytes[12] == 0x20
         let family = bytes[13] >> 4
         if !isLocal {
@@ -26,7 +26,7 @@ extension ProxyHeader {
         return .complete(header, length: length)
     }
 
-    /// Reads the values that tell how the client connected; unknown and malformed ones are skipped.
+    /// Parses the TLVs that describe the client's connection, skipping unknown and malformed ones.
     private mutating func readValues(_ bytes: UnsafeRawBufferPointer) {
         var start = 0
         while start + 3 <= bytes.count {
@@ -59,7 +59,7 @@ extension ProxyHeader {
         return String(decoding: value, as: UTF8.self)
     }
 
-    /// Bytes of the addresses of a family: none, IPv4, IPv6, Unix.
+    /// The size of the address block for a family: unspecified, IPv4, IPv6 or Unix.
     private static func addressesLength(_ family: UInt8) -> Int {
         switch family {
         case 1: 12

@@ -16,7 +16,7 @@ extension ProxyHeader {
         guard let end = bytes.prefix(lineMax).firstIndex(of: Octet.lineFeed) else {
             return bytes.count >= lineMax ? .failed(.tooLong) : .incomplete
         }
-        // No front writes a line with a tab, a NUL or a second CR.
+        // A PROXY v1 header is printable ASCII followed by CRLF.
         guard end > start.count, bytes[end - 1] == Octet.carriageReturn,
             bytes[..<(end - 1)].allSatisfy({ (0x20...0x7E).contains($0) })
         else { return .failed(.malformedLine) }
@@ -25,7 +25,7 @@ extension ProxyHeader {
         return .complete(header, length: end + 1)
     }
 
-    /// What follows UNKNOWN is to be ignored, whatever it is, up to the first CRLF.
+    /// Ignores everything from UNKNOWN up to the first CRLF.
     private static func parseUnknown(_ bytes: UnsafeRawBufferPointer, from start: Int) -> Outcome {
         for end in (start + 1)..<max(start + 1, min(bytes.count, lineMax))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {

@@ -1,9 +1,10 @@
 import Base
 
 extension ProxyHeader {
-    /// The header's bytes, to be sent before any of the client's.
+    /// Serializes the header, which precedes all client data.
     ///
-    /// Addresses of two families are both written as IPv6 ones. Without a route version 1 says UNKNOWN and version 2 UNSPEC.
+    /// Mixed address families are both written as IPv6. Without addresses, version 1 writes UNKNOWN and version 2
+    /// UNSPEC.
     package func bytes(_ version: Version) -> [UInt8] {
         switch version {
         case .v1: Array(line.utf8)
@@ -11,9 +12,9 @@ extension ProxyHeader {
         }
     }
 
-    /// The header of a node that connects on its own behalf, as for a health check.
+    /// Serializes the header for a connection that Apus originates, such as a health check.
     ///
-    /// `own`: The connection's own addresses, which are written in version 1: some servers refuse UNKNOWN.
+    /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
     package static func local(_ version: Version, own: AddressPair? = nil) -> [UInt8] {
         switch version {
         case .v1: ProxyHeader(route: own).bytes(.v1)

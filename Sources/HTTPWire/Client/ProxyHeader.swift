@@ -1,13 +1,12 @@
 package import Base
 
-/// The header of the PROXY protocol (HAProxy's specification, versions 1 and 2).
+/// A PROXY protocol header (HAProxy's specification, versions 1 and 2).
 ///
-/// By it a load balancer in front of a server, called a front here, tells who its client is, before any byte of the client.
+/// A downstream load balancer sends it before any client data to convey the client's address.
 package struct ProxyHeader: Equatable, Sendable {
-    /// An address and a port.
     package struct Place: Equatable, Sendable, BitwiseCopyable {
         package var address: IPAddress
-        /// The port, 0 where none is known.
+        /// The port, or 0 if unknown.
         package var port: UInt16
 
         package init(_ address: IPAddress, port: UInt16) {
@@ -21,7 +20,7 @@ package struct ProxyHeader: Equatable, Sendable {
         case v2
     }
 
-    /// The addresses of the client's connection: its own, and the one that it connected to.
+    /// The source and destination of the client's connection.
     package struct AddressPair: Equatable, Sendable, BitwiseCopyable {
         package var source: Place
         package var destination: Place
@@ -34,45 +33,45 @@ package struct ProxyHeader: Equatable, Sendable {
 
     /// The addresses of the client's connection.
     ///
-    /// Nil when the front connects on its own behalf (LOCAL), does not know them (UNKNOWN, UNSPEC), or when the client came over
-    /// a Unix socket or by datagrams: then the connection's own addresses count.
+    /// Nil for LOCAL, UNKNOWN, UNSPEC, Unix socket and datagram clients. The socket's own addresses apply then.
     package var route: AddressPair?
-    /// Whether the client spoke TLS to the front (PP2_TYPE_SSL); nil where the header does not say.
+    /// Whether the client used TLS to the load balancer (PP2_TYPE_SSL); nil if absent.
     package var isSecure: Bool?
-    /// The host that the client asked the front for, in lower case and without a port (PP2_TYPE_AUTHORITY); nil where the header
-    /// does not say.
+    /// The requested host, lowercase and without a port (PP2_TYPE_AUTHORITY); nil if absent.
     package var authority: String?
-    /// The protocol that client and front have negotiated (PP2_TYPE_ALPN); nil where the header does not say.
+    /// The protocol negotiated with the client (PP2_TYPE_ALPN); nil if absent.
     package var applicationProtocol: String?
 
     package init(route: AddressPair?) {
         self.route = route
     }
 
-    /// Why bytes are no valid header.
+    /// The reason a PROXY header is invalid.
     package enum Fault: Error, Sendable, CaseIterable {
-        /// The bytes begin like neither version.
+        /// The input starts with neither version's signature.
         case noHeader
-        /// A line of version 1 that the specification does not know.
+        /// The version 1 line is malformed.
         case malformedLine
-        /// A version, command, family or protocol that the specification does not know.
+        /// The version, command, family or protocol is unknown.
         case unknownKind
         /// The length is too small for the family's addresses.
         case tooShort
-        /// A line of version 1 that is longer than any may be.
+        /// The version 1 line exceeds the maximum length.
         case tooLong
     }
 
     package enum Outcome: Equatable, Sendable {
-        /// More are needed; what is there may be a header.
+        /// The input is valid so far, but more bytes are needed.
         case incomplete
-        /// A whole header of so many bytes; those behind it are the client's.
+        /// A complete header of `length` bytes.
+        ///
+        /// Client data follows it.
         case complete(ProxyHeader, length: Int)
-        /// There will never be a header.
+        /// The input is not a valid header.
         case failed(Fault)
     }
 
-    /// Bytes of a header at most: what version 2 can say of its length.
+    /// The maximum header size, bounded by version 2's length field.
     package static let lengthMax = 16 + 65_535
 
     /// Reads a header at the start of `bytes`; call it again with the same bytes and more after `.incomplete`.
@@ -81,6 +80,6 @@ package struct ProxyHeader: Equatable, Sendable {
         return first == signature[0] ? parseBinary(bytes) : parseLine(bytes)
     }
 
-    /// What version 2 begins with: no request and no greeting of another protocol does.
+    /// The version 2 signature, which no other protocol starts with.
     static let signature: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A, 0x00, 0x0D, 0x0A, 0x51, 0x55, 0x49, 0x54, 0x0A]
 }

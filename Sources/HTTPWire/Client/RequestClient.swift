@@ -1,20 +1,22 @@
 package import Base
 
-/// Who sends a request, the same for routes, redirects, cookies, hashes, limits, logs and backends.
+/// The effective client of a request, as seen by routes, redirects, cookies, hashes, limits, logs and backends.
 ///
-/// That is the connection's other end, unless a PROXY header or a trusted proxy names another client.
+/// This is the connection's peer unless a PROXY header or a trusted proxy reports another client.
 package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
-    /// The client's address; nil for a Unix socket's other end.
+    /// The client's IP address; nil for a Unix socket peer.
     package var address: IPAddress?
-    /// The port that it sends from; 0 where that is not known.
+    /// The client's source port, or 0 if unknown.
     package var port: UInt16
-    /// Whether it speaks TLS to this node, or to the proxy that it connected to.
+    /// Whether the client used TLS, to this node or to the downstream proxy.
     package var isSecure: Bool
-    /// The port that it sent its request to, by a trusted proxy's `X-Forwarded-Port`; 0 where there is none.
+    /// The destination port from a trusted `X-Forwarded-Port`, or 0.
     package var askedPort: UInt16 = 0
-    /// The port of the host that a trusted proxy names, which need not be that of the request's own host; 0 where there is none.
+    /// The port of the host reported by a trusted proxy, or 0.
+    ///
+    /// It may differ from the port in Host.
     package var forwardedPort: UInt16 = 0
-    /// Which fields about clients are believed in its requests.
+    /// The forwarding headers trusted in this client's requests.
     package var trust = FieldTrust()
 
     package init(address: IPAddress? = nil, port: UInt16 = 0, isSecure: Bool = false) {
@@ -23,14 +25,16 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
         self.isSecure = isSecure
     }
 
-    /// The address as fields and logs have it; `unknown` (RFC 7239, section 6.2) without one.
+    /// The address for headers and logs, or `unknown` (RFC 7239, section 6.2).
     package var text: String { address?.text ?? "unknown" }
 
     package var scheme: StaticString { isSecure ? "https" : "http" }
 
     package var schemePort: StaticString { isSecure ? "443" : "80" }
 
-    /// Whether a field of this kind in a request is believed; fields that tell nothing about clients always are.
+    /// Whether a request header is trusted.
+    ///
+    /// Always true for headers other than forwarding headers.
     package func believes(_ field: KnownField) -> Bool {
         guard KnownFieldSet.ofClients.contains(field) else { return true }
         return switch field {
@@ -44,22 +48,24 @@ package struct RequestClient: Equatable, Sendable, BitwiseCopyable {
     }
 }
 
-/// Fields that are believed about a client, since a trusted proxy sent them.
+/// The set of forwarding headers accepted from a trusted proxy.
 package struct FieldTrust: OptionSet, Sendable, BitwiseCopyable {
-    /// A bit for each of the following.
     package let rawValue: UInt8
 
-    /// The set of these bits.
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// `X-Forwarded-For`, `-Proto`, `-Host` and whatever else begins so, and `Forwarded`: of every trusted proxy.
+    /// `Forwarded`, `X-Forwarded-For`, `-Proto`, `-Host` and similar headers.
+    ///
+    /// Accepted from every trusted proxy.
     package static let forwarded = Self(rawValue: 1)
-    /// `X-Forwarded-Client-Cert`: where this node asks nobody for certificates itself.
+    /// `X-Forwarded-Client-Cert`.
+    ///
+    /// Accepted if this node does not request client certificates itself.
     package static let certificate = Self(rawValue: 2)
-    /// `X-Forwarded-Port`: where the configuration names it, as the following.
+    /// `X-Forwarded-Port`, if listed in `trusted_headers`.
     package static let port = Self(rawValue: 4)
-    /// `X-Forwarded-Prefix`.
+    /// `X-Forwarded-Prefix`, if listed in `trusted_headers`.
     package static let prefix = Self(rawValue: 8)
-    /// `X-Real-IP`.
+    /// `X-Real-IP`, if listed in `trusted_headers`.
     package static let realIP = Self(rawValue: 16)
 }

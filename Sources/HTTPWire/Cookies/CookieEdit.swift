@@ -1,10 +1,10 @@
-/// What is done to the cookies of one name on their way to a backend.
+/// An edit applied to a named cookie before the request is forwarded.
 package enum CookieEdit {
-    /// Nothing: the request's Cookie fields are copied as they are.
+    /// Copies the Cookie headers unchanged.
     case none
-    /// They are removed: the name of a cookie that is the node's own.
+    /// Removes the named cookie, which belongs to the proxy.
     case remove(UnsafeRawBufferPointer)
-    /// Their values lose ``SessionTag/length`` bytes at the front where these look like a tag.
+    /// Strips a leading sticky session tag from the named cookie's value.
     case untag(UnsafeRawBufferPointer)
 
     var name: UnsafeRawBufferPointer {
@@ -16,8 +16,9 @@ package enum CookieEdit {
 }
 
 extension HeadParser {
-    /// Writes the last request's Cookie fields with the edit made, and without another cookie of the node's own; a field that holds no
-    /// cookie any more goes.
+    /// Writes the request's Cookie headers with `edit` applied and `internalCookie` removed.
+    ///
+    /// Headers left empty are omitted.
     @inline(never)
     func writeCookies(
         _ writer: inout ByteWriter,
@@ -35,8 +36,7 @@ extension HeadParser {
                 if !own.isEmpty, pair.hasName(own) { continue }
                 let isMeant = !edit.name.isEmpty && pair.hasName(edit.name)
                 if isMeant, case .remove = edit { continue }
-                // First the line up to the value, as the client wrote it; then the cookies that are left, with the usual
-                // separator.
+                // Keep the header name as the client wrote it, then join the remaining cookies with "; ".
                 if isEmpty {
                     writer.write(base + field.line.offset, count: field.value.offset &- field.line.offset)
                 } else {

@@ -1,25 +1,25 @@
-/// The pairs of a Cookie field's value (RFC 6265, section 4.2), one after the other; empty ones are left out.
+/// Iterates over the name-value pairs of a Cookie header (RFC 6265, section 4.2), skipping empty ones.
 package struct CookiePairs {
     package struct Pair {
-        /// All of it, without white space around it.
+        /// The whole pair, trimmed.
         package var text: UnsafeRawBufferPointer
-        /// Where its `=` is; nil in a name without one.
+        /// The offset of the `=`, if any.
         var equals: Int?
 
-        /// What follows the `=`; empty without one.
+        /// The cookie value; empty if there is no `=`.
         package var value: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[valueStart...]) }
 
-        /// The name with its `=`, and white space around that.
+        /// The name with its `=`, and whitespace around that.
         var beforeValue: UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: text[..<valueStart]) }
 
-        /// Browsers and most servers pass over white space on both sides of the `=` (RFC 6265, section 5.2).
+        /// Browsers and most servers ignore whitespace around the `=` (RFC 6265, section 5.2).
         private var valueStart: Int {
             guard var start = equals.map({ $0 + 1 }) else { return text.count }
             while start < text.count, ByteClass.isBlank(text[start]) { start += 1 }
             return start
         }
 
-        /// What precedes the `=`, without white space around it.
+        /// The cookie name, trimmed.
         package var name: UnsafeRawBufferPointer {
             var length = equals ?? text.count
             while length > 0, ByteClass.isBlank(text[length - 1]) { length -= 1 }
@@ -36,7 +36,7 @@ package struct CookiePairs {
         self.list = list
     }
 
-    /// The next pair; nil behind the last.
+    /// Returns the next pair, or nil at the end.
     package mutating func next() -> Pair? {
         while position < list.count {
             var start = position

@@ -1,8 +1,8 @@
 import Base
 
-/// A tag before the value of an application's cookie, which tells which backend has its session.
+/// A prefix on an application's cookie value that identifies the backend of a sticky session.
 ///
-/// It is `apus1.`, 16 characters of base64url that stand for the backend, and `~`.
+/// The format is `apus1.`, a 16-character base64url backend token, and `~`.
 package enum SessionTag {
     package static let length = 23
     private static let prefix = Array("apus1.".utf8)
@@ -25,7 +25,7 @@ package enum SessionTag {
         return token.allSatisfy { Base64.isURLDigit($0) } ? token : nil
     }
 
-    /// Hands a value to `body` without its tag, if it has one.
+    /// Calls `body` with the value minus its tag, if any.
     package static func withoutTag<Result>(
         _ value: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
@@ -35,14 +35,15 @@ package enum SessionTag {
         return ([Octet.quote] + value[(length + 1)...]).withUnsafeBytes(body)
     }
 
-    /// Puts a tag at the beginning of each value that a response's head sets for a cookie; a cookie that is being deleted,
-    /// whose value is empty, stays so.
+    /// Tags each Set-Cookie value of the named cookie.
+    ///
+    /// Empty values, which delete the cookie, are left alone.
     ///
     /// - Parameters:
     ///   - tag: ``length`` bytes.
     ///   - name: The cookie's name.
-    ///   - head: A whole head, as it was written.
-    /// - Returns: The head with the tags; nil when it sets no such cookie.
+    ///   - head: A complete serialized response head.
+    /// - Returns: The tagged head, or nil if it does not set the cookie.
     package static func tagging(
         _ tag: [UInt8],
         name: [UInt8],
@@ -63,14 +64,14 @@ package enum SessionTag {
         return copied == 0 ? nil : tagged + head[copied...]
     }
 
-    /// Where the value of a cookie begins in a Set-Cookie line; nil when the line sets another, or an empty value.
+    /// The offset of the value in a Set-Cookie line; nil for a different cookie or an empty value.
     private static func valuePlace(of name: [UInt8], in line: UnsafeRawBufferPointer) -> Int? {
         let field: StaticString = "set-cookie:"
         let fieldLength = field.utf8CodeUnitCount
         guard line.count > fieldLength,
             ASCII.equals(UnsafeRawBufferPointer(rebasing: line[..<fieldLength]), field)
         else { return nil }
-        // As browsers read it (RFC 6265, section 5.2): white space may be around the name and around the value.
+        // Like browsers, allow whitespace around the name and value (RFC 6265, section 5.2).
         let pair = UnsafeRawBufferPointer(rebasing: line[fieldLength...].prefix { $0 != Octet.semicolon })
         guard let equals = pair.firstIndex(of: Octet.equals),
             LooseField.trimmed(UnsafeRawBufferPointer(rebasing: pair[..<equals])).elementsEqual(name)

@@ -1,12 +1,12 @@
-/// A field line of a backend, read as far as it makes sense.
+/// A leniently parsed header line from a backend.
 struct LooseField {
     let name: UnsafeRawBufferPointer
-    /// The value without the white space and control characters around it.
+    /// The value without the whitespace and control characters around it.
     let value: UnsafeRawBufferPointer
 
-    /// Nil for a line that is no field: without a colon, or with a name that is no token.
+    /// Returns nil if the line has no colon or its name is not a token.
     ///
-    /// White space before the colon has to go (RFC 9112, section 5.1).
+    /// Whitespace before the colon is removed (RFC 9112, section 5.1).
     init?(_ line: UnsafeRawBufferPointer) {
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
         var nameEnd = colon
@@ -17,12 +17,12 @@ struct LooseField {
         self.value = Self.trimmed(UnsafeRawBufferPointer(rebasing: line[(colon + 1)...]))
     }
 
-    /// Whether the line means the same to a strict reader.
+    /// Whether a strict parser would read the line the same way.
     func isExact(_ line: UnsafeRawBufferPointer) -> Bool {
         line[name.count] == Octet.colon && !line.contains { ByteClass.isControl($0) && $0 != Octet.tab }
     }
 
-    /// Text without the white space and control characters around it.
+    /// Trims leading and trailing whitespace and control characters.
     static func trimmed(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         var (start, end) = (0, text.count)
         while start < end, isGap(text[start]) { start += 1 }
@@ -32,7 +32,7 @@ struct LooseField {
 
     private static func isGap(_ byte: UInt8) -> Bool { byte == Octet.space || ByteClass.isControl(byte) }
 
-    /// Appends it as a line that keeps the rules.
+    /// Appends the header as a well-formed line.
     func write(to output: inout [UInt8]) {
         output += name
         output += [Octet.colon, Octet.space]
@@ -40,7 +40,7 @@ struct LooseField {
         output += [Octet.carriageReturn, Octet.lineFeed]
     }
 
-    /// Appends text with a space in the place of each control character but tabs (RFC 9110, section 5.5).
+    /// Appends `text`, replacing control characters other than tab with spaces (RFC 9110, section 5.5).
     static func writeText(_ text: UnsafeRawBufferPointer, to output: inout [UInt8]) {
         output += text.lazy.map { ByteClass.isControl($0) && $0 != Octet.tab ? Octet.space : $0 }
     }

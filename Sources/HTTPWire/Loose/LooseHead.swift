@@ -1,26 +1,25 @@
-/// Reads the head of a backend's answer that breaks rules, as nginx and HAProxy would, and writes it as one that keeps them.
+/// Parses a malformed backend response head as nginx and HAProxy would, and rewrites it as a valid one.
 ///
-/// What has one sensible meaning gets that, and a line without any is left out. Where other readers might find another length of
-/// the answer, the clean head says `Connection: close`: bytes behind such an answer must not be taken for the next.
+/// Unambiguous lines are repaired and meaningless ones dropped. If other parsers might disagree on the response's
+/// length, `Connection: close` is added so that trailing bytes are never read as the next response.
 struct LooseHead {
-    /// What was made of the bytes.
     enum Outcome {
-        /// The head's end is not there yet.
+        /// More bytes are needed.
         case incomplete
         /// A whole head of `length` bytes.
         case complete(length: Int)
         case failed(HeadError)
     }
 
-    /// Options of a Connection field that are looked at.
+    /// The maximum number of Connection options kept.
     private static let optionsMax = FieldFacts.connectionOptionsMax
 
-    /// The clean head, when the outcome is `.complete`.
+    /// The repaired head; valid after `.complete`.
     private(set) var text: [UInt8] = []
-    /// The lines of Content-Length, which count only where the body is not chunked.
+    /// The Content-Length lines, used only if the body is not chunked.
     private var lengths: [UInt8] = []
     private var isChunked = false
-    /// Whether every reader finds the same end of the answer.
+    /// Whether all parsers would agree on where the response ends.
     private var isCertain = true
 
     mutating func read(_ bytes: UnsafeRawBufferPointer, limits: HeadLimits) -> Outcome {
@@ -51,7 +50,9 @@ struct LooseHead {
         return incomplete
     }
 
-    /// Takes a field in; false for a transfer coding that this node does not know.
+    /// Adds a header.
+    ///
+    /// Returns false for an unsupported transfer coding.
     private mutating func add(_ field: LooseField, of line: UnsafeRawBufferPointer) -> Bool {
         switch KnownField(field.name) {
         case .contentLength:
@@ -70,7 +71,7 @@ struct LooseHead {
         return true
     }
 
-    /// `identity` stands for no coding at all (RFC 2616, section 3.6), and chunks within chunks for chunks.
+    /// Ignores `identity` (RFC 2616, section 3.6) and treats repeated `chunked` as one.
     private mutating func addCodings(_ value: UnsafeRawBufferPointer) -> Bool {
         for member in Self.members(of: value) {
             let name = LooseField.trimmed(UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon }))
@@ -83,7 +84,7 @@ struct LooseHead {
         return true
     }
 
-    /// The members of a list but for empty ones.
+    /// The non-empty members of a comma-separated list.
     private static func members(of list: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
         list.split(separator: Octet.comma).map { LooseField.trimmed(UnsafeRawBufferPointer(rebasing: $0)) }
             .filter { !$0.isEmpty }
@@ -102,16 +103,16 @@ struct LooseHead {
     }
 }
 
-/// The first line of an answer, with any version's number and any white space behind it.
+/// A status line that allows any version number and extra whitespace after it.
 private struct StatusLine {
     let isHTTP10: Bool
-    /// Three digits.
+    /// The three-digit status code.
     let code: UnsafeRawBufferPointer
     let reason: UnsafeRawBufferPointer
 
     private static let name: StaticString = "HTTP/"
 
-    /// Nil unless it is `HTTP/` DIGIT `.` DIGIT, white space and a status of three digits, which a reason may follow.
+    /// Nil unless it is `HTTP/` DIGIT `.` DIGIT, whitespace and a status of three digits, which a reason may follow.
     init?(_ line: UnsafeRawBufferPointer) {
         guard line.count >= 12, Self.mayBegin(with: line[...]), ByteClass.isDigit(line[5]), line[6] == Octet.dot,
             ByteClass.isDigit(line[7]), ByteClass.isBlank(line[8])
@@ -124,7 +125,7 @@ private struct StatusLine {
         self.reason = UnsafeRawBufferPointer(rebasing: rest.dropFirst(4))
     }
 
-    /// Whether bytes are the beginning of such a line, or of an empty one before it, as far as they go.
+    /// Whether the bytes are a valid prefix of a status line or of an empty line before it.
     static func mayBegin(with bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
         if bytes.count == 1, bytes.first == Octet.carriageReturn { return true }
         return zip(bytes, UnsafeRawBufferPointer(name)).allSatisfy(==)
@@ -132,10 +133,10 @@ private struct StatusLine {
 }
 
 extension HeadParser {
-    /// Parses the head of a backend's answer that `parseResponse` refused, as nginx and HAProxy would understand it.
+    /// Leniently parses a response head that `parseResponse` rejected, as nginx and HAProxy would.
     ///
-    /// - Returns: The outcome, with the length of the head in `bytes`; and, when that is `.complete`, the clean head that
-    ///   `response` and the fields are ranges of.
+    /// - Returns: The result, with the head's length in `bytes`. On `.complete`, also the repaired head, to which the
+    ///   ranges of `response` and the headers refer.
     package func parseLooseResponse(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
@@ -154,7 +155,7 @@ extension HeadParser {
         }
     }
 
-    /// Parses the head of a backend's answer, strictly or else loosely, where only `response` is of interest.
+    /// Parses a response head strictly, then leniently, for callers that only need `response`.
     package func parseAnswer(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,

@@ -1,5 +1,5 @@
-/// The lines of a backend's head or trailer section, whether they end with CRLF or with LF alone, and each with the lines that
-/// continue it (obs-fold, RFC 9112, section 5.2).
+/// Splits a backend's head or trailers into lines, accepting bare LF and folded lines (obs-fold, RFC 9112, section
+/// 5.2).
 struct LooseLines {
     private let bytes: UnsafeRawBufferPointer
     /// Where the next line begins.
@@ -11,7 +11,7 @@ struct LooseLines {
         self.bytes = bytes
     }
 
-    /// Moves over empty lines and says whether there were any.
+    /// Skips empty lines and returns whether there were any.
     mutating func skipEmpty() -> Bool {
         let start = position
         while position < bytes.count {
@@ -22,9 +22,9 @@ struct LooseLines {
         return position > start
     }
 
-    /// The next line without its end; nil when it is not certain yet where that is.
+    /// Returns the next line without its terminator, or nil if more bytes are needed.
     ///
-    /// `mayGoOn`: Whether a line that begins with white space continues this one.
+    /// With `allowsFolding`, a following line that begins with whitespace continues this one.
     mutating func next(mayGoOn: Bool = true) -> UnsafeRawBufferPointer? {
         var (end, isBare) = (position, false)
         while true {

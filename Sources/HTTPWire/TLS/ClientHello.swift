@@ -1,14 +1,14 @@
-/// The first message of a TLS client, as far as routes depend on it (RFC 8446 section 4.1.2); it is not encrypted.
+/// The parts of the plaintext TLS ClientHello that are used for routing (RFC 8446 section 4.1.2).
 package struct ClientHello: Equatable, Sendable {
-    /// The name of the server that it asks for, in lower case (SNI, RFC 6066 section 3); nil when it asks for none.
+    /// The lowercase SNI name (RFC 6066 section 3), if any.
     ///
-    /// With Encrypted ClientHello it is the public name, which stands for many servers.
+    /// With Encrypted ClientHello this is the public name, which many servers share.
     package var serverName: String?
-    /// The protocols that it offers, in its order (ALPN, RFC 7301).
+    /// The offered ALPN protocols, in the client's order (RFC 7301).
     package var protocols: [String]
-    /// Kinds of keys that it knows signatures of.
+    /// The key types for which the client supports a signature algorithm.
     package var keyKinds = KeyKinds.all
-    /// Whether it speaks TLS 1.3.
+    /// Whether the client offers TLS 1.3.
     package var speaksTLS13 = false
 
     package init(serverName: String?, protocols: [String] = []) {
@@ -23,10 +23,9 @@ package struct ClientHello: Equatable, Sendable {
         static let versions = 43
     }
 
-    /// Reads a ClientHello without its handshake header; nil when it is malformed.
+    /// Parses a ClientHello without its handshake header; nil if malformed.
     ///
-    /// An extension that occurs twice is an error (RFC 8446 section 4.2): what is read here and what the server reads could
-    /// be two things.
+    /// Duplicate extensions are rejected (RFC 8446 section 4.2), because the server might read a different copy.
     init?(body: UnsafeRawBufferPointer) {
         var cursor = TLSCursor(body)
         guard cursor.skip(34), cursor.vector(lengthBytes: 1) != nil, let suites = cursor.vector(lengthBytes: 2),
@@ -66,14 +65,14 @@ package struct ClientHello: Equatable, Sendable {
         keyKinds = KeyKinds(algorithms: algorithms, suites: suites, speaksTLS13: speaksTLS13)
     }
 
-    /// The name in a list of one; nil when it is malformed.
+    /// Parses the SNI extension, which must hold exactly one name; nil if malformed.
     private static func serverName(_ data: TLSCursor) -> String? {
         var data = data
         guard var list = data.vector(lengthBytes: 2), data.isEmpty, list.number(bytes: 1) == 0,
             let name = list.vector(lengthBytes: 2)?.bytes, list.isEmpty, !name.isEmpty, name.count <= 255,
             name.allSatisfy({ (0x21...0x7E).contains($0) })
         else { return nil }
-        // `example.com.` is the same name, absolute.
+        // Strip the trailing dot of a fully qualified name.
         let end = name.count > 1 && name[name.count - 1] == Octet.dot ? name.count - 1 : name.count
         return String(decoding: name[..<end].map(ASCII.lowered), as: UTF8.self)
     }

@@ -1,18 +1,20 @@
-/// Finds the ClientHello at the beginning of what a client sends, in however many records and pieces it comes.
+/// Reassembles the ClientHello from any number of TLS records and reads.
 ///
-/// All work is done once: a client that sends single bytes costs no more than one that sends all of them.
+/// Parsing is incremental, so a client that sends one byte at a time causes no extra work.
 package struct ClientHelloReader: Sendable {
     package enum Outcome: Equatable, Sendable {
-        /// More are needed; what is there may be a ClientHello.
+        /// The input is valid so far, but more bytes are needed.
         case incomplete
         case complete(ClientHello)
-        /// There will never be a usable one: the client speaks no TLS, or sends what no server understands.
+        /// The input is not TLS, or the ClientHello is malformed.
         case absent
     }
 
-    /// Bytes of a ClientHello at most, those of its header not counted: BoringSSL, and so most of the web, takes no longer one.
+    /// The maximum ClientHello size, excluding its header.
+    ///
+    /// This matches BoringSSL, and so most of the web.
     package static let lengthMax = 16_384
-    /// Bytes that are looked at, so that nobody can send one for ever in tiny records.
+    /// The maximum input size, which stops an endless stream of tiny records.
     package static let bytesMax = 2 * lengthMax
 
     /// The lengths of the headers of a record, and of a handshake message.
@@ -21,16 +23,17 @@ package struct ClientHelloReader: Sendable {
 
     /// Where the next record begins.
     private var position = 0
-    /// The handshake message, as far as it is there.
+    /// The handshake message received so far.
     private var message: [UInt8] = []
 
-    /// A reader that has seen nothing.
     package init() {}
 
-    /// Looks at all that has come so far; call it again with the same bytes and more after `.incomplete`.
+    /// Processes all bytes received so far.
+    ///
+    /// After `.incomplete`, call again with more bytes appended.
     package mutating func read(_ bytes: UnsafeRawBufferPointer) -> Outcome {
         while position < bytes.count {
-            // A handshake record of any version of TLS: 22, 3, and a minor number that says nothing.
+            // A handshake record has type 22 and major version 3. The minor version is ignored.
             guard bytes[position] == 22, bytes.count == position + 1 || bytes[position + 1] == 3 else { return .absent }
             guard bytes.count >= position + Self.recordHeader else { return .incomplete }
             let length = Int(bytes[position + 3]) << 8 | Int(bytes[position + 4])
@@ -44,7 +47,7 @@ package struct ClientHelloReader: Sendable {
         return .incomplete
     }
 
-    /// What the message says; nil while it is not whole.
+    /// Parses the buffered message; nil while it is incomplete.
     private func outcome() -> Outcome? {
         guard message.first == 1 else { return .absent }
         guard message.count >= Self.messageHeader else { return nil }

@@ -1,6 +1,7 @@
-/// Kinds of keys that certificates have: a TLS client may know signatures of some only.
+/// A set of certificate key types.
+///
+/// A TLS client may support only some of them.
 package struct KeyKinds: OptionSet, Sendable, Hashable {
-    /// One bit for each.
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
@@ -18,9 +19,9 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
     package static let ecdsa: Self = [.p256, .p384, .p521]
     package static let all: Self = [.rsa, .ecdsa, .ed25519]
 
-    /// The kind of a public key (RFC 5280 section 4.1.2.7); empty for one that is not known here.
+    /// Determines the type of a public key; empty if unknown.
     ///
-    /// `spki`: Its SubjectPublicKeyInfo in DER, which names the algorithm first.
+    /// `spki` is a DER SubjectPublicKeyInfo (RFC 5280 section 4.1.2.7), which starts with the algorithm.
     package init(publicKey spki: [UInt8]) {
         let identifiers: [(Self, [UInt8])] = [
             (.rsa, [0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 0x01, 0x01, 0x01]),
@@ -34,12 +35,12 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
             }?.0 ?? []
     }
 
-    /// Those that a client knows signatures of, by its ClientHello.
+    /// Derives the key types that a client supports from its ClientHello.
     ///
     /// - Parameters:
-    ///   - algorithms: Its `signature_algorithms` (RFC 8446 section 4.2.3); nil where it names none.
-    ///   - suites: Its cipher suites, which with TLS 1.2 name the kind of key too.
-    ///   - speaksTLS13: Whether it speaks TLS 1.3.
+    ///   - algorithms: The `signature_algorithms` extension (RFC 8446 section 4.2.3), if present.
+    ///   - suites: The cipher suites, which in TLS 1.2 also imply a key type.
+    ///   - supportsTLS13: Whether the client offers TLS 1.3.
     init(algorithms: TLSCursor?, suites: TLSCursor, speaksTLS13: Bool) {
         var kinds: Self = algorithms == nil ? .all : []
         for algorithm in algorithms?.numbers ?? [] { kinds.formUnion(Self.signed(by: algorithm, speaksTLS13)) }
@@ -48,7 +49,7 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
             for suite in suites.numbers { named.formUnion(Self.named(by: suite)) }
             kinds.formIntersection(named)
         }
-        // A client that can use none gets the usual certificate, and an alert.
+        // A client that supports none gets the default certificate, and then an alert.
         self = kinds.isEmpty ? .all : kinds
     }
 
@@ -65,7 +66,7 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
         }
     }
 
-    /// The suites that servers have (``TLSCiphers``), by their numbers.
+    /// The key types implied by one of the server's cipher suites (``TLSCiphers``).
     private static func named(by suite: Int) -> Self {
         switch suite {
         case 0xC009, 0xC00A, 0xC02B, 0xC02C, 0xCCA9: [.ecdsa, .ed25519]
@@ -76,7 +77,7 @@ package struct KeyKinds: OptionSet, Sendable, Hashable {
 }
 
 extension TLSCursor {
-    /// Numbers of two bytes, as far as there are whole ones.
+    /// The remaining bytes as 16-bit integers, ignoring an odd trailing byte.
     fileprivate var numbers: [Int] {
         var rest = self
         var numbers: [Int] = []

@@ -1,4 +1,4 @@
-/// Reads numbers and vectors as TLS writes them (RFC 8446 section 3), and nothing beyond the end.
+/// A bounds-checked reader for TLS integers and vectors (RFC 8446 section 3).
 struct TLSCursor {
     private(set) var bytes: UnsafeRawBufferPointer
 
@@ -8,15 +8,17 @@ struct TLSCursor {
 
     var isEmpty: Bool { bytes.isEmpty }
 
-    /// Passes over bytes; false when there are fewer.
+    /// Skips `count` bytes.
+    ///
+    /// Returns false if too few remain.
     mutating func skip(_ count: Int) -> Bool { take(count) != nil }
 
-    /// A number of so many bytes, the highest first; nil when there are fewer.
+    /// Reads a big-endian integer; nil if too few bytes remain.
     mutating func number(bytes count: Int) -> Int? {
         take(count)?.reduce(0) { $0 << 8 | Int($1) }
     }
 
-    /// A vector behind its length, which has so many bytes; nil when it is not all there.
+    /// Reads a length-prefixed vector; nil if it is truncated.
     mutating func vector(lengthBytes: Int) -> TLSCursor? {
         guard let length = number(bytes: lengthBytes) else { return nil }
         return take(length).map { TLSCursor($0) }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("Places in answers after a rewrite")
+@Suite("Response URL rewriting")
 struct BackwardRewriteTests {
-    /// What a client that asked `shop.example:8080` gets of a field.
+    /// The rewritten header as seen by a client that requested `shop.example:8080`.
     private func field(
         _ line: String,
         _ scope: BackwardRewrite.Scope = .all,
@@ -44,13 +44,13 @@ struct BackwardRewriteTests {
     }
 
     @Test(
-        "the backend's host becomes the client's, with the path that the client knows",
+        "the backend's host and path are mapped to the client's",
         arguments: [
             ("http://app.internal:81/login?a=/b#c", "/shop/login?a=/b#c"), ("http://APP.internal:81", "/shop/"),
             ("//app.internal:81/x", "/shop/x"), ("http://app.internal:81?q", "/shop/?q"),
             // A backend that knows the prefix.
             ("http://app.internal:81/shop/login", "/shop/login"),
-            // Other places, and what names none.
+            // Other hosts, and values that are not URLs.
             ("http://app.internal/login", nil), ("http://app.internal.evil:81/", nil), ("https://else.example/", nil),
             ("login", nil), ("", nil), ("mailto:a@b", nil), ("http://", nil),
         ]
@@ -62,7 +62,7 @@ struct BackwardRewriteTests {
         }
     }
 
-    @Test("without a path, or with one that gave way as a whole, there is no way back for it")
+    @Test("paths are not mapped back without a prefix rewrite")
     func paths() {
         #expect(field("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
         let whole = RequestChanges(fields: nil, host: "a", path: PathRewrite(whole: "/index"))
@@ -74,7 +74,7 @@ struct BackwardRewriteTests {
         #expect(field("Location: http://app.internal:81\(path)", .hosts, backend: nil) == "Location: /.\(path)")
     }
 
-    @Test("a backend that sends clients on to TLS is understood; one that knows nothing of TLS, too")
+    @Test("redirects work with backends that require HTTPS and with those unaware of TLS")
     func schemes() {
         let secure = "Location: https://app.internal:81/x"
         #expect(field(secure, .hosts) == "Location: https://shop.example/shop/x")
@@ -86,7 +86,7 @@ struct BackwardRewriteTests {
     }
 
     @Test(
-        "paths without a host are rewritten where that is asked for",
+        "relative paths are rewritten when enabled",
         arguments: [
             ("/login", "/", "/shop/login"), ("/", "/", "/shop/"), ("/shop", "/", "/shop"),
             ("/shopping", "/", "/shop/shopping"),
@@ -113,7 +113,7 @@ struct BackwardRewriteTests {
     }
 
     @Test(
-        "cookies are for the path and the host that the client asks",
+        "cookie paths and domains are mapped to the client's",
         arguments: [
             ("a=b; Path=/; Secure", "a=b; Path=/shop; Secure"), ("a=b;path=/x;Secure", "a=b; Path=/shop/x;Secure"),
             ("a=b; Domain=app.internal; Secure", "a=b; Secure"), ("a=b; domain=.App.Internal", "a=b"),
@@ -130,14 +130,14 @@ struct BackwardRewriteTests {
     @Test(
         "a redirect to the client's own host has the client's scheme and port",
         arguments: [
-            // For a client that speaks TLS.
+            // TLS clients.
             ("http://shop.example:8443/x", 8443, true, "/x"), ("http://shop.example/x?y#z", 443, true, "/x?y#z"),
             ("http://SHOP.example:8000/x", 443, true, "/x"), ("http://shop.example:443", 443, true, "/"),
             ("https://shop.example:80/x", 443, true, "/x"), ("https://shop.example:8000/x", 443, true, "/x"),
             ("http://shop.example//evil", 443, true, "/.//evil"), ("https://shop.example/x", 443, true, nil),
             ("http://shop.example:9000/x", 443, true, nil), ("http://other.example/x", 443, true, nil),
             ("https://shop.example:9000/x", 443, true, nil),
-            // For one without.
+            // Plaintext clients.
             ("http://shop.example:8000/x", 80, false, "/x"), ("http://shop.example/x", 80, false, nil),
             ("http://shop.example/x", 8080, false, nil), ("https://shop.example/x", 80, false, nil),
             ("https://shop.example:80/x", 80, false, "https://shop.example/x"),
@@ -159,7 +159,7 @@ struct BackwardRewriteTests {
         }
     }
 
-    @Test("texts that are named go before all else")
+    @Test("configured replacements take precedence")
     func replacements() {
         let rewrite = BackwardRewrite(
             .nothing,

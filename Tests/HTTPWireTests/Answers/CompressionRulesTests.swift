@@ -2,7 +2,7 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("Heads of compressed answers")
+@Suite("Compressed response headers")
 struct CompressionRulesTests {
     private static let rules = CompressionRules(
         codings: [.gzip],
@@ -10,7 +10,7 @@ struct CompressionRulesTests {
         sizeMin: 1_000
     )
 
-    /// The lines of an answer after compression, or nil where its body stays; `lines` are those before.
+    /// Applies the compression rules to a response with these header `lines`.
     private func compressed(
         _ lines: [String],
         status: Int = 200,
@@ -34,7 +34,7 @@ struct CompressionRulesTests {
         }
     }
 
-    @Test("length and ranges go, the tag names the coding, and the rest stays")
+    @Test("compression removes Content-Length and Accept-Ranges and suffixes the ETag")
     func whole() {
         let (isEncoded, lines) = compressed([
             "Server: x", "Content-Type: text/html; charset=utf-8", "content-length: 5000", "ETag: \"abc\"",
@@ -49,7 +49,7 @@ struct CompressionRulesTests {
         )
     }
 
-    @Test("what is chunked already stays so, a weak tag too, and Vary says it once")
+    @Test("existing chunked encoding, weak ETags and Vary are preserved")
     func halfDone() {
         let lines = [
             "Content-Type: application/ld+json", "ETag: W/\"a\"", "Vary: origin, accept-encoding",
@@ -59,14 +59,14 @@ struct CompressionRulesTests {
         #expect(result.isEncoded && result.lines.sorted() == (lines + ["Content-Encoding: gzip"]).sorted())
     }
 
-    @Test("the answer to HEAD has the fields of that to GET, but for the framing")
+    @Test("a HEAD response has the same headers as GET, except for framing")
     func head() {
         let lines = ["Content-Type: text/css", "Content-Length: 5000"]
         let result = compressed(lines, hasBody: false)
         #expect(result.lines == ["Content-Type: text/css", "Content-Encoding: gzip", "Vary: Accept-Encoding"])
     }
 
-    @Test("whoever gets it plain is told that others do not")
+    @Test("an uncompressed response still gets Vary")
     func plain() {
         let result = compressed(["Content-Type: text/css", "ETag: \"a\""], coding: nil)
         #expect(!result.isEncoded)
@@ -74,7 +74,7 @@ struct CompressionRulesTests {
     }
 
     @Test(
-        "nothing is compressed twice, or where that is not allowed, not worth while or not right",
+        "encoded, small, partial, no-transform and digest-protected responses are not compressed",
         arguments: [
             "Content-Encoding: br", "Content-Encoding: gzip", "Cache-Control: private, No-Transform",
             "Content-Length: 999", "Trailer: x", "Content-Range: bytes 0-1/9", "Content-MD5: x", "Digest: x",
@@ -98,7 +98,7 @@ struct CompressionRulesTests {
         #expect(compressed(lines, status: status).lines == lines)
     }
 
-    @Test("a renewed copy keeps the tag that the client has")
+    @Test("a 304 keeps the ETag of the client's cached copy")
     func renewal() {
         let lines = ["X: y", "ETag: \"a\"", "Z: z"]
         for tag in ["\"a~gzip\"", "\"a~zstd\"", "W/\"a\"", "W/\"a~gzip\""] {
@@ -111,7 +111,7 @@ struct CompressionRulesTests {
     }
 
     @Test(
-        "backends get their own tags back",
+        "the coding suffix is stripped from ETags sent to backends",
         arguments: [
             ("If-None-Match: \"a~gzip\"", "If-None-Match: \"a\""),
             ("if-match:\"a~zstd\"", "if-match: \"a\""),
@@ -128,7 +128,7 @@ struct CompressionRulesTests {
     }
 
     @Test(
-        "all else stays, and so does what would mix bytes of both answers",
+        "other ETags and range preconditions are unchanged",
         arguments: [
             "If-None-Match: \"a\"", "If-None-Match: *", "If-None-Match: \"~gzip \"", "X: \"a~gzip\"",
             "If-Range: \"a~gzip\"",

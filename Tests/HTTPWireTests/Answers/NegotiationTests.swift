@@ -2,13 +2,13 @@ import Testing
 
 @testable import HTTPWire
 
-@Suite("What form and coding clients get")
+@Suite("Content negotiation")
 struct NegotiationTests {
     @Test(
-        "a client that takes anything gets plain text, others what they ask for",
+        "the format follows Accept and defaults to plain text",
         arguments: [
             ("", .text), ("*/*", .text), ("text/*", .text), ("text/html", .html), ("image/png", nil),
-            // Firefox, Chromium, axios, and fetch() that was told to.
+            // Firefox, Chromium, axios, and fetch() with an explicit Accept.
             ("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8", .html),
             ("text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8", .html),
             ("application/json, text/plain, */*", .json), ("application/json", .json),
@@ -26,7 +26,7 @@ struct NegotiationTests {
         #expect(format == expected)
     }
 
-    @Test("who wants nothing more than HTML opens a page")
+    @Test("a client that prefers HTML is treated as a browser")
     func page() {
         let browsers = [
             "text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8", "TEXT/HTML;q=0.9",
@@ -44,7 +44,7 @@ struct NegotiationTests {
         }
     }
 
-    @Test("what there is decides where the client does not care")
+    @Test("the server's order breaks ties")
     func order() {
         let any = Array("*/*".utf8)
         #expect(any.withUnsafeBytes { AnswerFormat.preferred(by: $0, among: [.html, .text]) } == .html)
@@ -52,7 +52,7 @@ struct NegotiationTests {
     }
 
     @Test(
-        "a coding is used when the client wants it, and wants nothing else more",
+        "the client's most preferred coding is used",
         arguments: [
             ("", nil), ("gzip", .gzip), ("gzip, deflate, br, zstd", .zstd), ("gzip, deflate", .gzip), ("br", nil),
             ("*", .zstd), ("*;q=0", nil), ("gzip;q=0", nil), ("gzip;q=0, *", .zstd), ("zstd;q=0.5, gzip", .gzip),

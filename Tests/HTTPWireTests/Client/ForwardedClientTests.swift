@@ -24,7 +24,7 @@ struct ForwardedClientTests {
         return ForwardedClient.client(head.parser, in: head.guarded.bytes, peer: peer, trusted: Self.trusted)
     }
 
-    @Test("the scheme is what the proxy says of the client's connection")
+    @Test("the scheme comes from the trusted proxy")
     func scheme() throws {
         for said in [
             "X-Forwarded-Proto: https", "X-Forwarded-Proto: HTTPS , http", "X-Forwarded-Proto: wss",
@@ -39,11 +39,11 @@ struct ForwardedClientTests {
         ] {
             #expect(try !sender([said]).isSecure, "\(said)")
         }
-        // What a client wrote there itself may have been passed on by a proxy that writes the others.
+        // A proxy that sets X-Forwarded-* may have passed a spoofed Forwarded through.
         #expect(try !sender(["X-Forwarded-For: 203.0.113.9", "Forwarded: proto=https"]).isSecure)
     }
 
-    @Test("ports are told where a proxy names them")
+    @Test("the client port is used when a proxy reports it")
     func namedPorts() throws {
         #expect(try sender(["X-Forwarded-For: 203.0.113.9:4711"]).port == 4_711)
         #expect(try sender([#"Forwarded: for="[2001:db8:2::7]:4711""#]).port == 4_711)
@@ -53,7 +53,7 @@ struct ForwardedClientTests {
         #expect(try sender(["X-Forwarded-Port: 8443"], trust: .port).askedPort == 8_443)
     }
 
-    @Test("X-Real-IP counts where it is named, and goes first then")
+    @Test("X-Real-IP is used only if trusted, and then takes precedence")
     func realIP() throws {
         let fields = ["X-Forwarded-For: 203.0.113.9", "X-Real-IP: 192.0.2.7"]
         #expect(try sender(fields).text == "203.0.113.9")
@@ -61,7 +61,7 @@ struct ForwardedClientTests {
         #expect(try sender(["X-Forwarded-For: 203.0.113.9", "X-Real-IP: x"], trust: .realIP).text == "203.0.113.9")
     }
 
-    @Test("the client is the rightmost who is not trusted")
+    @Test("the client is the rightmost untrusted address")
     func rightmost() throws {
         #expect(try client("X-Forwarded-For: 203.0.113.9") == "203.0.113.9")
         #expect(try client("X-Forwarded-For: 192.0.2.66, 203.0.113.9, 10.1.1.1,10.2.2.2") == "203.0.113.9")
@@ -73,13 +73,13 @@ struct ForwardedClientTests {
         #expect(try client("X-Forwarded-For: 203.0.113.9", peer: nil) == "203.0.113.9")
     }
 
-    @Test("when all are trusted, the first of all is the client")
+    @Test("when all addresses are trusted, the leftmost is the client")
     func allTrusted() throws {
         #expect(try client("X-Forwarded-For: 10.3.3.3, 10.2.2.2") == "10.3.3.3")
         #expect(try client() == "10.0.0.1")
     }
 
-    @Test("what is no address ends the search at whoever said it")
+    @Test("an invalid address stops the search at the proxy that added it")
     func garbage() throws {
         #expect(try client("X-Forwarded-For: 203.0.113.9, unknown") == "10.0.0.1")
         #expect(try client("X-Forwarded-For: 203.0.113.9, 1.2.3, 10.2.2.2") == "10.2.2.2")
@@ -89,7 +89,7 @@ struct ForwardedClientTests {
         #expect(try client("X-Forwarded-For: evil", peer: nil) == nil)
     }
 
-    @Test("ports and brackets around an address are passed over")
+    @Test("ports and brackets around an address are accepted")
     func ports() throws {
         #expect(try client("X-Forwarded-For: 203.0.113.9:4711") == "203.0.113.9")
         #expect(try client("X-Forwarded-For: [2001:db8:2::7]:4711") == "2001:db8:2::7")
@@ -99,7 +99,7 @@ struct ForwardedClientTests {
         }
     }
 
-    @Test("Forwarded says it in a request without X-Forwarded-For")
+    @Test("Forwarded is used when X-Forwarded-For is absent")
     func forwarded() throws {
         #expect(
             try client("Forwarded: for=192.0.2.66, For=203.0.113.9;proto=https, by=x;for=10.2.2.2") == "203.0.113.9"
@@ -116,21 +116,21 @@ struct ForwardedClientTests {
         #expect(try client(#"Forwarded: for=192.0.2.66, for="_x\"y, for=1.2.3.4""#) == "10.0.0.1")
     }
 
-    @Test("a client's Connection, which some proxies pass on, takes no proxy's word away")
+    @Test("a client's Connection header cannot strip a proxy's forwarding headers")
     func namedByConnection() throws {
         let named = "Connection: X-Forwarded-For, Forwarded"
         #expect(try client(named, "X-Forwarded-For: 203.0.113.9", "Forwarded: for=192.0.2.66") == "203.0.113.9")
         #expect(try client(named, "Forwarded: for=203.0.113.9") == "203.0.113.9")
     }
 
-    @Test("a chain is followed for so many hops and no more")
+    @Test("the number of hops is limited")
     func hops() throws {
         let chain = Array(repeating: "10.9.9.9", count: ForwardedClient.hopsMax - 1).joined(separator: ", ")
         #expect(try client("X-Forwarded-For: 203.0.113.9, \(chain)") == "203.0.113.9")
         #expect(try client("X-Forwarded-For: 203.0.113.9, 10.8.8.8, \(chain)") == "10.8.8.8")
     }
 
-    @Test("a client is the last hop that no trusted one speaks for, however the chain is written")
+    @Test("the rightmost untrusted hop is the client in any chain format")
     func chainTrials() async throws {
         let (trusted, strangers) = (["10.1.1.1", "10.2.2.2", "2001:db8:1::5"], ["203.0.113.9", "2001:db8:2::7"])
         try await tryInputs(2_000) { maker in
@@ -143,7 +143,7 @@ struct ForwardedClientTests {
                 expected = hop
                 guard trusted.contains(hop) else { break }
             }
-            // Separated by commas or by lines, with white space and with ports.
+            // Separated by commas or by lines, with whitespace and with ports.
             var value = ""
             for (index, hop) in hops.enumerated() {
                 if index > 0 { value += maker.element([",", ", ", " ,\t", "\r\nX-Forwarded-For: "]) }
@@ -154,7 +154,7 @@ struct ForwardedClientTests {
         }
     }
 
-    @Test("fields at random never are read beyond their end, and always leave a client")
+    @Test("random headers cause no out-of-bounds reads and always yield a client")
     func noiseTrials() async throws {
         let signs = #"10.29:[]",;= for\x"#.map(String.init)
         try await tryInputs(4_000) { maker in

@@ -4,12 +4,12 @@ import HTTPWire
 import TestSupport
 import Testing
 
-@Suite("Addresses of clients")
+@Suite("IP addresses")
 struct IPAddressTests {
     private func address(_ text: String) throws -> IPAddress { try #require(IPAddress(text), "\(text)") }
 
     @Test(
-        "texts of one address are equal and written in the shortest form",
+        "all spellings of an address are equal and format canonically",
         arguments: [
             ("192.0.2.1", "192.0.2.1"), ("0.0.0.0", "0.0.0.0"), ("255.255.255.255", "255.255.255.255"),
             ("::ffff:192.0.2.1", "192.0.2.1"), ("::FFFF:c000:0201", "192.0.2.1"), ("::", "::"), ("::1", "::1"),
@@ -29,7 +29,7 @@ struct IPAddressTests {
     }
 
     @Test(
-        "what spells no address is none",
+        "invalid addresses are rejected",
         arguments: [
             "", "1", "1.2.3", "1.2.3.4.5", "1.2.3.256", "01.2.3.4", "1.2.3.4 ", " 1.2.3.4", "1.2.3.-4", ":", ":::",
             "1::2::3", "1:2:3:4:5:6:7", "1:2:3:4:5:6:7:8:9", "12345::", "g::", "::1%eth0", "[::1]", "1.2.3.4:80",
@@ -38,7 +38,7 @@ struct IPAddressTests {
     )
     func noAddress(_ text: String) { #expect(IPAddress(text) == nil) }
 
-    @Test("every text that is written is read as the same address")
+    @Test("addresses survive a format and parse round trip")
     func roundTrials() async throws {
         try await tryInputs(2_000) { maker in
             // Many zero groups, so that there is something to shorten.
@@ -50,7 +50,7 @@ struct IPAddressTests {
         }
     }
 
-    @Test("texts are taken for addresses where the system takes them for such, and for the same ones")
+    @Test("parsing agrees with the system parser")
     func referenceTrials() async throws {
         let samples = [
             "192.0.2.1", "::ffff:192.0.2.1", "2001:db8::1:0:0:1", "1:2:3:4:5:6:7:8", "::", "fe80::a",
@@ -75,7 +75,7 @@ struct IPAddressTests {
         }
     }
 
-    @Test("a network holds the addresses that begin like it, and IPv6 networks hold no IPv4")
+    @Test("networks match by prefix, and IPv6 networks exclude IPv4")
     func networks() throws {
         func contains(_ network: String, _ prefix: Int, _ text: String) throws -> Bool {
             IPNetwork(try address(network), prefix: prefix).contains(try address(text))

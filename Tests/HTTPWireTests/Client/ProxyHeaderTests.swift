@@ -28,7 +28,7 @@ struct ProxyHeaderTests {
 
     static let v4: [UInt8] = [192, 0, 2, 1, 198, 51, 100, 2, 0x30, 0x39, 0, 80]
 
-    @Test("a line names client and destination; the bytes behind it are the client's")
+    @Test("a v1 header gives source and destination and leaves the following bytes")
     func line() throws {
         let four = "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n"
         let expected = ProxyHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
@@ -38,7 +38,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(latin1(six)) == .complete(other, length: six.utf8.count))
     }
 
-    @Test("UNKNOWN says nothing, whatever follows it")
+    @Test("UNKNOWN yields no addresses, whatever follows it")
     func unknown() {
         for line in [
             "PROXY UNKNOWN\r\n", "PROXY UNKNOWN ffff:f::1 x 1 2\r\n", "PROXY UNKNOWN \t\u{0}\u{FF}\n\r\r\n",
@@ -50,7 +50,7 @@ struct ProxyHeaderTests {
     }
 
     @Test(
-        "a line that the specification does not know is none",
+        "malformed v1 headers are rejected",
         arguments: [
             "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\n", "PROXY TCP4  192.0.2.1 198.51.100.2 1 80\r\n",
             "PROXY TCP4 192.0.2.1 198.51.100.2 12345\r\n", "PROXY TCP4 192.0.2.1 198.51.100.2 1 80 \r\n",
@@ -66,7 +66,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(latin1(line)) == .failed(.malformedLine))
     }
 
-    @Test("a line ends within 107 bytes")
+    @Test("a v1 header is limited to 107 bytes")
     func longLine() {
         let longest = "PROXY UNKNOWN " + String(repeating: "x", count: 91) + "\r\n"
         #expect(Self.parse(latin1(longest)) == .complete(ProxyHeader(route: nil), length: 107))
@@ -76,7 +76,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(latin1(String(longer.prefix(107)))) == .failed(.tooLong))
     }
 
-    @Test("a binary header names client and destination; values behind the addresses are passed over")
+    @Test("a v2 header gives source and destination, and unknown TLVs are skipped")
     func binary() throws {
         let expected = ProxyHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         let plain = Self.binary(0x21, 0x11, Self.v4)
@@ -89,7 +89,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(wide) == .complete(other, length: 52))
     }
 
-    @Test("a front that speaks for itself, or of what is no TCP client, says nothing of a client")
+    @Test("LOCAL and non-TCP headers yield no addresses")
     func local() {
         let nothing = ProxyHeader(route: nil)
         for (command, family, count) in [
@@ -101,7 +101,7 @@ struct ProxyHeaderTests {
         }
     }
 
-    @Test("what the specification forbids is no header")
+    @Test("malformed v2 headers are rejected")
     func malformedBinary() {
         #expect(Self.parse(Self.binary(0x11, 0x11, Self.v4)) == .failed(.unknownKind))
         #expect(Self.parse(Self.binary(0x22, 0x11, Self.v4)) == .failed(.unknownKind))
@@ -113,7 +113,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(Self.binary(0x21, 0x31, Self.v4)) == .failed(.tooShort))
     }
 
-    @Test("a binary header may have all the length that it can name")
+    @Test("a v2 header may have the maximum length")
     func longest() throws {
         let most = Array(repeating: UInt8(0), count: 65_535)
         #expect(
@@ -126,7 +126,7 @@ struct ProxyHeaderTests {
         #expect(Self.parse(Self.signature + [0x21, 0x11, 0xFF, 0xFF]) == .incomplete)
     }
 
-    @Test("values tell whether the client spoke TLS, for which host and to what end")
+    @Test("TLVs report TLS, authority and ALPN")
     func values() throws {
         func header(_ values: [UInt8]) -> ProxyHeader? {
             let bytes = Self.binary(0x21, 0x11, Self.v4 + values)
@@ -141,14 +141,14 @@ struct ProxyHeaderTests {
         for bad in ["a b", "a\r\nb", "a:80", "a/b", ""] { #expect(header(value(2, bad))?.authority == nil, "\(bad)") }
     }
 
-    @Test("what begins like neither version is none, at its first byte that differs")
+    @Test("other protocols are rejected at the first mismatching byte")
     func noHeader() {
         for text in ["GET / HTTP/1.1\r\n", "P\r", "PROXX", "proxy ", "\u{16}\u{3}\u{1}", "\r\n\r\nGET", "\u{0}"] {
             #expect(Self.parse(latin1(text)) == .failed(.noHeader), "\(text.debugDescription)")
         }
     }
 
-    @Test("a header that comes in two parts is the same header")
+    @Test("a header split across two reads parses the same")
     func split() throws {
         let route = try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80)
         let six = try Self.route("2001:db8::1", 1, "2001:db8::2", 2)
@@ -161,7 +161,7 @@ struct ProxyHeaderTests {
         }
     }
 
-    @Test("a written header is what the specification says")
+    @Test("serialized headers match the specification")
     func written() throws {
         let four = ProxyHeader(route: try Self.route("192.0.2.1", 12_345, "198.51.100.2", 80))
         #expect(text(four.bytes(.v1)) == "PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\n")
@@ -173,7 +173,7 @@ struct ProxyHeaderTests {
         #expect(text(ProxyHeader.local(.v1)) == "PROXY UNKNOWN\r\n")
     }
 
-    @Test("mutated headers never read beyond their end, and what is accepted is written and read alike")
+    @Test("mutated headers cause no out-of-bounds reads, and accepted ones round-trip")
     func mutationTrials() async throws {
         let samples = [
             latin1("PROXY TCP4 192.0.2.1 198.51.100.2 12345 80\r\nGET / HTTP/1.1\r\n"),
@@ -192,7 +192,7 @@ struct ProxyHeaderTests {
             switch Self.parse(bytes) {
             case .complete(let header, let length):
                 try #require(length <= min(bytes.count, ProxyHeader.lengthMax))
-                // What is behind it, and whether that has come, makes no difference.
+                // Trailing bytes do not affect the result.
                 try #require(Self.parse(Array(bytes[..<length])) == .complete(header, length: length))
                 try #require(length == 0 || Self.parse(Array(bytes[..<(length - 1)])) == .incomplete)
                 let plain = ProxyHeader(route: header.route)

@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Rewriting what is said of clients")
+@Suite("Forwarding header rewriting")
 struct TrustedRewriteTests {
     private func rewritten(_ fields: String, isTrusted: Bool, client: String = "10.0.0.1") throws -> [[String]] {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n"))
@@ -23,7 +23,7 @@ struct TrustedRewriteTests {
 
         """
 
-    @Test("of whoever is not believed, all is removed and written anew")
+    @Test("an untrusted peer's forwarding headers are replaced")
     func untrusted() throws {
         #expect(
             try rewritten(Self.said, isTrusted: false) == [
@@ -34,7 +34,7 @@ struct TrustedRewriteTests {
         )
     }
 
-    @Test("of whoever is believed, all is kept, and itself is appended")
+    @Test("a trusted proxy's headers are kept and its address is appended")
     func trusted() throws {
         let fields = try rewritten(Self.said + "FORWARDED: by=z\r\n", isTrusted: true)
         #expect(
@@ -50,7 +50,7 @@ struct TrustedRewriteTests {
         #expect(six.contains(["Forwarded", #"for=x, for="[2001:db8::1]""#]))
     }
 
-    @Test("what a believed proxy does not say is said as ever")
+    @Test("headers that a trusted proxy omits are generated")
     func silent() throws {
         let expected = [
             ["X-Forwarded-For", "10.0.0.1"], ["X-Forwarded-Proto", "http"], ["X-Forwarded-Host", "a"],
@@ -59,7 +59,7 @@ struct TrustedRewriteTests {
         #expect(try rewritten("", isTrusted: true) == expected)
     }
 
-    @Test("Forwarded tells the host where X-Forwarded fields are missing, and the port is that host's")
+    @Test("Forwarded supplies the host and port when X-Forwarded headers are missing")
     func forwardedHost() throws {
         let fields = try rewritten(#"Forwarded: for=203.0.113.9;host="shop.example:8443""# + "\r\n", isTrusted: true)
         #expect(fields.contains(["X-Forwarded-Host", "shop.example:8443"]))
@@ -71,7 +71,7 @@ struct TrustedRewriteTests {
         #expect(list.contains(["X-Forwarded-Port", "81"]))
     }
 
-    @Test("a client that a believed proxy names in another field stands before the proxy in X-Forwarded-For")
+    @Test("a client reported in another header precedes the proxy in X-Forwarded-For")
     func clientOfOtherFields() throws {
         func told(_ fields: String) throws -> [String] {
             let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(fields)\r\n\r\n"))
@@ -82,7 +82,7 @@ struct TrustedRewriteTests {
         #expect(try told("X-Forwarded-For: 192.0.2.66, 203.0.113.9") == ["192.0.2.66, 203.0.113.9, 10.0.0.1"])
     }
 
-    @Test("further fields of a believed proxy are kept where they are named")
+    @Test("a trusted proxy's other headers are kept if configured")
     func named() throws {
         let head = try #require(
             ParsedHead(
@@ -109,7 +109,7 @@ struct TrustedRewriteTests {
         #expect(try told([], changes).contains(["X-Forwarded-Prefix", "/api"]))
     }
 
-    @Test("a client's Connection, which some proxies pass on, takes no proxy's word away")
+    @Test("a client's Connection header cannot strip a proxy's forwarding headers")
     func namedByConnection() throws {
         let fields = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: b\r\n"
         let names = "Connection: X-Forwarded-For, X-Forwarded-Proto, X-Forwarded-Host\r\n"

@@ -2,7 +2,7 @@ import HTTPWire
 import TestSupport
 import Testing
 
-@Suite("Cookies that are not the backend's")
+@Suite("Proxy cookie edits")
 struct CookieEditTests {
     private static let tag = "apus1.AAAAAAAAAAAAAAAA~"
 
@@ -18,7 +18,7 @@ struct CookieEditTests {
         }
     }
 
-    @Test("all cookies of the name go, and a field that is empty then goes too")
+    @Test("all cookies with the name are removed, as are headers left empty")
     func remove() throws {
         #expect(try cookies("Cookie: apus=1") == [])
         #expect(try cookies("Cookie: a=1; apus=2; b=3") == ["a=1; b=3"])
@@ -28,7 +28,7 @@ struct CookieEditTests {
         #expect(try cookies("Cookie: ;; ; apus=1 ;") == [])
     }
 
-    @Test("a second cookie of the node's own goes beside either edit, or alone")
+    @Test("a second proxy cookie is removed with or without another edit")
     func second() throws {
         let cookies = "s=\(Self.tag)1; own=2; b=3"
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: \(cookies)\r\n\r\n"))
@@ -44,7 +44,7 @@ struct CookieEditTests {
         }
     }
 
-    @Test("a route that takes the cookies away or sets its own has its way", arguments: [true, false])
+    @Test("a route's Cookie header edits take precedence", arguments: [true, false])
     func routes(untag: Bool) throws {
         let name = GuardedBytes(latin1("apus"))
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1; apus=x; b=2\r\n\r\n"))
@@ -72,7 +72,7 @@ struct CookieEditTests {
         }
     }
 
-    @Test("Set-Cookie of the name gets the tag; one that deletes it does not")
+    @Test("the named Set-Cookie is tagged unless it deletes the cookie")
     func tagging() throws {
         func tagged(_ lines: String...) -> String? {
             let head = "HTTP/1.1 200 OK\r\n" + lines.map { $0 + "\r\n" }.joined() + "\r\n"
@@ -107,11 +107,11 @@ struct CookieEditTests {
 
     private static let pieces = ["apus", "=", ";", "; ", " ", "a", "\t", "\"", tag, ",", "apus=1"]
 
-    @Test("Cookie fields of any form are edited within the bound and leave a valid head")
+    @Test("Cookie headers of any form are edited within the bound and leave a valid head")
     func removalTrials() async throws {
         try await tryInputs(3_000) { maker in
             let value = maker.text(of: Self.pieces, below: 14)
-            // What is left are the pairs with other names, in their order.
+            // Pairs with other names remain, in order.
             let pairs = "\(value);\(value)".split(separator: ";").map { $0.trimmed }.filter { !$0.isEmpty }
             let others = pairs.filter { $0.prefix { $0 != "=" }.trimmed != "apus" }
             let left = try cookies("Cookie:\(value)", "cookie:apus;\(value)")
@@ -122,7 +122,7 @@ struct CookieEditTests {
         }
     }
 
-    @Test("a tag that was put before a cookie's value is taken away again, and nothing else")
+    @Test("tagging and untagging a cookie restores its value")
     func tagTrials() async throws {
         let signs = ["a", "=", " ", "\t", "\"", ",", "%", "apus1.", "~", Self.tag]
         try await tryInputs(3_000) { maker in
@@ -132,7 +132,7 @@ struct CookieEditTests {
                 let tagged = head.withUnsafeBytes({ SessionTag.tagging(latin1(Self.tag), name: latin1("apus"), in: $0) }
                 )
             else { return }
-            // A browser sends back what stands between the = and the semicolon, without white space around it.
+            // A browser returns the trimmed value between the = and the semicolon.
             let sent = String(text(tagged).components(between: "apus=", and: ";").trimmed)
             let untagged = try cookies("Cookie: b=1; apus=\(sent)", untag: true)
             try #require(untagged == ["b=1; apus=\(value.trimmed)"], "\(value.debugDescription)")
@@ -148,7 +148,7 @@ extension StringProtocol {
         return String(text)
     }
 
-    /// What stands behind one text, up to the next other one.
+    /// The substring between two delimiters.
     fileprivate func components(between start: String, and end: Character) -> String {
         guard let start = self.firstRange(of: start) else { return "" }
         return String(self[start.upperBound...].prefix { $0 != end })

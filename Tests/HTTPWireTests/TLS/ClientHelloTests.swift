@@ -6,7 +6,7 @@ import Testing
 struct ClientHelloTests {
     private typealias Samples = HelloSamples
 
-    /// What a reader makes of bytes that come at once.
+    /// Parses input that arrives in one read.
     private static func read(_ bytes: [UInt8]) -> ClientHelloReader.Outcome {
         var reader = ClientHelloReader()
         let guarded = GuardedBytes(bytes)
@@ -17,14 +17,14 @@ struct ClientHelloTests {
         .complete(ClientHello(serverName: name, protocols: protocols))
     }
 
-    /// The same of a client that speaks TLS 1.3.
+    /// The expected result for a TLS 1.3 client.
     private static func newHello(_ name: String?, _ protocols: String...) -> ClientHelloReader.Outcome {
         var hello = ClientHello(serverName: name, protocols: protocols)
         hello.speaksTLS13 = true
         return .complete(hello)
     }
 
-    @Test("what programs send is understood; names are in lower case")
+    @Test("hellos from real clients parse, with lowercase server names")
     func programs() {
         #expect(Self.read(Samples.openSSL) == Self.newHello("db.example.com", "postgresql", "h2"))
         #expect(Self.read(Samples.openSSLWithTLS12) == Self.hello("old.example.com"))
@@ -32,7 +32,7 @@ struct ClientHelloTests {
         #expect(Self.read(Samples.curl) == Self.newHello("www.example.com", "h2", "http/1.1"))
     }
 
-    @Test("it may come in any pieces, and in any records")
+    @Test("a hello may be split across any reads and records")
     func pieces() {
         for sample in [Samples.openSSL, Samples.curl, Samples.nameless] {
             let whole = Self.read(sample)
@@ -49,41 +49,41 @@ struct ClientHelloTests {
         }
     }
 
-    @Test("what follows it is not looked at")
+    @Test("bytes after the hello are ignored")
     func bytesBehind() {
         #expect(Self.read(Samples.openSSL + [20, 3, 3, 0, 1, 1]) == Self.read(Samples.openSSL))
     }
 
-    @Test("without extensions, or without a list of them, nothing is asked for")
+    @Test("a hello without extensions has no SNI or ALPN")
     func noExtensions() {
         #expect(Self.read(Samples.records(Samples.message(nil))) == Self.hello(nil))
         #expect(Self.read(Samples.hello()) == Self.hello(nil))
     }
 
-    @Test("values that are there to be passed over are; so is what hides the true name")
+    @Test("GREASE values and Encrypted ClientHello are skipped")
     func grease() {
         let grease: [UInt8] = [0x0A, 0x0A, 0, 0]
-        // Encrypted ClientHello: what is seen is the public name.
+        // With Encrypted ClientHello, only the public name is visible.
         let encrypted: [UInt8] = [0xFE, 0x0D] + Samples.vector(2, [UInt8](repeating: 9, count: 250))
         let bytes = Samples.hello(grease, encrypted, Samples.serverName("public.example."), Samples.protocols(["\n\n"]))
         #expect(Self.read(bytes) == Self.hello("public.example", "\n\n"))
     }
 
-    @Test("what is no ClientHello is told at its first byte that differs")
+    @Test("other protocols are rejected at the first mismatching byte")
     func others() {
         for text in [
             "GET / HTTP/1.1\r\n", "PING\r\n", "\u{0}\u{0}\u{0}\u{8}\u{4}\u{D2}\u{16}\u{2F}", "\u{16}\u{2}", "\u{80}",
         ] {
             #expect(Self.read(latin1(text)) == .absent, "\(text.debugDescription)")
         }
-        // A handshake record with another message, an empty one, one that is longer than records are.
+        // A different handshake message, an empty record, and an oversized record.
         #expect(Self.read([22, 3, 1, 0, 1, 2]) == .absent)
         #expect(Self.read([22, 3, 1, 0, 0]) == .absent)
         #expect(Self.read([22, 3, 1, 0x40, 1]) == .absent)
         #expect(Self.read([]) == .incomplete)
     }
 
-    @Test("it has a longest length, in bytes of its own and of its records")
+    @Test("the message size and total record size are limited")
     func bounds() {
         func padded(_ count: Int) -> [UInt8] {
             let name = Samples.serverName("a.example")
@@ -96,7 +96,7 @@ struct ClientHelloTests {
         #expect(Self.read(Samples.records(longest, of: 1)) == .absent)
     }
 
-    @Test("what servers may read in another way is none")
+    @Test("ambiguous hellos are rejected")
     func malformed() {
         let name = Samples.serverName("a.example")
         let list = Samples.vector(2, [0] + Samples.vector(2, latin1("a.example")))
@@ -115,7 +115,7 @@ struct ClientHelloTests {
         #expect(Self.read(Samples.records(behind)) == .absent)
     }
 
-    @Test("mutated ones are never read beyond their end, and alike in one piece and in many")
+    @Test("mutated hellos cause no out-of-bounds reads and parse the same whole or split")
     func mutationTrials() async throws {
         let samples = [
             Samples.openSSL, Samples.openSSLWithTLS12, Samples.curl,

@@ -1,4 +1,4 @@
-/// ClientHellos as programs send them, and the parts to make others of.
+/// ClientHellos captured from real clients, and builders for synthetic ones.
 enum HelloSamples {
     /// `openssl s_client -servername Db.Example.com -alpn postgresql,h2` (3.0.19).
     static let openSSL = bytes(
@@ -60,28 +60,28 @@ enum HelloSamples {
 
     // MARK: Parts
 
-    /// A vector behind its length, which has so many bytes.
+    /// A length-prefixed TLS vector.
     static func vector(_ lengthBytes: Int, _ content: [UInt8]) -> [UInt8] {
         (0..<lengthBytes).reversed().map { UInt8(truncatingIfNeeded: content.count >> (8 * $0)) } + content
     }
 
-    /// The extension that asks for a name.
+    /// An SNI extension.
     static func serverName(_ name: String) -> [UInt8] {
         [0, 0] + vector(2, vector(2, [0] + vector(2, latin1(name))))
     }
 
-    /// The extension that offers protocols.
+    /// An ALPN extension.
     static func protocols(_ names: [String]) -> [UInt8] {
         [0, 16] + vector(2, vector(2, names.flatMap { vector(1, latin1($0)) }))
     }
 
-    /// A handshake message with these extensions, or without the list of them.
+    /// A handshake message with these extensions; nil omits the extension list.
     static func message(_ extensions: [UInt8]?) -> [UInt8] {
         let start = [3, 3] + [UInt8](repeating: 7, count: 32) + vector(1, [1, 2, 3]) + vector(2, [0x13, 1])
         return [1] + vector(3, start + vector(1, [0]) + (extensions.map { vector(2, $0) } ?? []))
     }
 
-    /// The message in records of so many bytes.
+    /// Splits a message into records of `size` bytes.
     static func records(_ message: [UInt8], of size: Int = 16_384) -> [UInt8] {
         stride(from: 0, to: message.count, by: size).flatMap { start -> [UInt8] in
             let end = min(message.count, start + size)

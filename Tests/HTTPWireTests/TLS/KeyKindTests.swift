@@ -1,7 +1,7 @@
 import HTTPWire
 import Testing
 
-@Suite("Kinds of keys that clients can use")
+@Suite("Key types supported by clients")
 struct KeyKindTests {
     private typealias Samples = HelloSamples
 
@@ -12,7 +12,7 @@ struct KeyKindTests {
         return hello.keyKinds
     }
 
-    /// An extension with a list of numbers of two bytes.
+    /// A signature_algorithms extension.
     private static func algorithms(_ numbers: Int...) -> [UInt8] {
         let list = numbers.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
         return [0, 13] + Samples.vector(2, Samples.vector(2, list))
@@ -20,7 +20,7 @@ struct KeyKindTests {
 
     private static let version13: [UInt8] = [0, 43] + Samples.vector(2, Samples.vector(1, [3, 4, 3, 3]))
 
-    @Test("with TLS 1.3 a signature names its curve, and RSA has the newer padding alone")
+    @Test("in TLS 1.3 a signature scheme fixes the curve and RSA requires PSS")
     func newVersion() {
         #expect(Self.kinds(Self.algorithms(0x0403), Self.version13) == .p256)
         #expect(Self.kinds(Self.algorithms(0x0503, 0x0807), Self.version13) == [.p384, .ed25519])
@@ -28,13 +28,13 @@ struct KeyKindTests {
         #expect(Self.kinds(Self.algorithms(0x0401, 0x0403), Self.version13) == .p256)
     }
 
-    @Test("who names none, or none that there is, may get any")
+    @Test("a client with no known algorithms may get any key type")
     func anyKind() {
         #expect(Self.kinds(Self.version13) == .all && Self.kinds() == .all)
         #expect(Self.kinds(Self.algorithms(0x0909), Self.version13) == .all)
     }
 
-    @Test("what programs send leaves the choice")
+    @Test("real clients support several key types")
     func programs() {
         for sample in [Samples.openSSL, Samples.openSSLWithTLS12, Samples.curl] {
             var reader = ClientHelloReader()
@@ -46,7 +46,7 @@ struct KeyKindTests {
         }
     }
 
-    @Test("public keys tell their kind")
+    @Test("the key type is detected from a public key")
     func publicKeys() {
         let p256: [UInt8] = [
             0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2A, 0x86, 0x48, 0xCE, 0x3D, 0x02, 0x01, 0x06, 0x08, 0x2A, 0x86, 0x48,
