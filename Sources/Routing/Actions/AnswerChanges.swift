@@ -2,12 +2,12 @@ import ApusConfiguration
 import Base
 import HTTPWire
 
-/// The rules of `response_rules`, compiled once: each changes the answers that it matches, one after the other.
+/// The compiled `response_rules`, applied in order to matching responses.
 package final class AnswerChanges: Sendable {
     private struct AnswerCondition: Sendable {
         let name: String
         let value: Route.Value
-        /// Set for a value that is an expression.
+        /// The compiled regex, if the condition uses one.
         let expression: RegularExpression?
 
         init(_ condition: Route.NamedValue) {
@@ -17,7 +17,7 @@ package final class AnswerChanges: Sendable {
                 if case .regex(let pattern) = condition.value { try? RegularExpression(pattern) } else { nil }
         }
 
-        /// Whether any field of the name has the value.
+        /// Whether any header with this name satisfies the condition.
         func holds(for fields: [AnswerField], _ budget: ScanBudget) -> Bool {
             let values = fields.filter { $0.isNamed(self.name) }.map(\.value)
             return switch self.value {
@@ -37,7 +37,7 @@ package final class AnswerChanges: Sendable {
         let expression: RegularExpression
         let parts: [Template.Part]
 
-        /// The new value; nil for one that does not match.
+        /// Returns the replaced value, or nil if the regex does not match.
         func value(for value: [UInt8], _ budget: ScanBudget) -> [UInt8]? {
             guard value.withUnsafeBytes({ self.expression.matches($0, within: budget) }) == true else { return nil }
             let groups = self.expression.groups(value)
@@ -46,7 +46,7 @@ package final class AnswerChanges: Sendable {
                 case .text(let text): Array(text.utf8)
                 case .value(.group(let index), let fallback):
                     index < groups.count && !groups[index].isEmpty ? Array(value[groups[index]]) : Array(fallback.utf8)
-                // A checked configuration has no other names.
+                // Validation rules out other variables.
                 case .value(_, let fallback), .logged(_, let fallback): Array(fallback.utf8)
                 }
             }
@@ -66,19 +66,19 @@ package final class AnswerChanges: Sendable {
         let name: [UInt8]
         var value: [UInt8]
 
-        /// `lowercase`: A name in lower case.
+        /// Compares the header name with a lowercase name, ignoring case.
         func isNamed(_ lowercase: String) -> Bool {
             self.name.count == lowercase.utf8.count
                 && self.name.elementsEqual(lowercase.utf8) { ($0 >= 0x41 && $0 <= 0x5A ? $0 | 0x20 : $0) == $1 }
         }
     }
 
-    /// Answers that nginx gives a time of expiry.
+    /// The statuses to which nginx's `expires` applies.
     private static let kept: Set<Int> = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
     private let rules: [CompiledRule]
 
-    /// Nil without any.
+    /// Returns nil if there are no rules.
     init?(_ rules: [Answers.ResponseRule]) {
         guard !rules.isEmpty else { return nil }
         self.rules = rules.map { rule in
@@ -87,7 +87,7 @@ package final class AnswerChanges: Sendable {
                 conditions: rule.fields.map { AnswerCondition($0) },
                 headers: rule.headers,
                 replacements: rule.replacements.compactMap { replacement in
-                    // A checked configuration has no expression that cannot be used.
+                    // Validation guarantees that the regex compiles.
                     (try? RegularExpression(replacement.regex)).map { expression in
                         Replacement(
                             name: replacement.name,
@@ -102,14 +102,14 @@ package final class AnswerChanges: Sendable {
         }
     }
 
-    /// The head of an answer as the rules want it; nil where none matches.
+    /// Applies the rules to a response head.
     ///
     /// - Parameters:
-    ///   - head: A head that was parsed or written here.
-    ///   - status: Its status.
-    ///   - now: Seconds since 1970.
-    ///   - budget: What comparing its fields may cost.
-    /// - Returns: Another head, with the same body.
+    ///   - head: A well-formed response head.
+    ///   - status: The response status.
+    ///   - now: The Unix time in seconds.
+    ///   - budget: The work limit for matching headers.
+    /// - Returns: The new head, or nil if no rule matches. The body is unaffected.
     package func head(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: ScanBudget) -> [UInt8]? {
         var fields = FieldLines(head).map { AnswerField(name: Array($0.name), value: Array($0.value)) }
         var present = status
@@ -123,7 +123,7 @@ package final class AnswerChanges: Sendable {
             if let expiry = rule.expiry, !rule.statuses.isEmpty || Self.kept.contains(present) {
                 Self.set(expiry, in: &fields, now: now)
             }
-            // Where there is no body, another status would announce one.
+            // 204 and 304 have no body, but a different status would imply one.
             if let new = rule.status, ![204, 304].contains(present) { present = new }
         }
         guard isChanged else { return nil }

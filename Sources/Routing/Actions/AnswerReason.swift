@@ -1,8 +1,8 @@
 package import HTTPWire
 
-/// Why the node answers a request by itself, or ends it without an answer.
+/// The reason the proxy generates a response itself or aborts a request.
 ///
-/// Each reason has its status and its error type of RFC 9209 section 2.3, which `Proxy-Status` and the access log name.
+/// Each reason has a status and an error type (RFC 9209 section 2.3), reported in `Proxy-Status` and the access log.
 package enum AnswerReason: UInt8, CaseIterable, Sendable {
     // Caused by the client.
     case malformedRequest
@@ -53,7 +53,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
     case shutdown
     case internalError
 
-    /// The status of the answer; 0 where no client is left to answer, or an answer has begun.
+    /// The response status, or 0 if the client is gone or a response has already started.
     package var status: Int {
         switch self {
         case .malformedRequest, .malformedBody: 400
@@ -131,7 +131,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Seconds after which the client may try again; nil where waiting does not help.
+    /// The Retry-After value in seconds; nil if retrying would not help.
     package var retryAfter: Int? {
         switch self {
         case .clientLimit, .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted: 1
@@ -189,7 +189,9 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// The status that a call of gRPC fails with, as Envoy has it where one is not clearly better.
+    /// The gRPC status code.
+    ///
+    /// Follows Envoy unless another code is clearly better.
     package var callStatus: Int {
         switch self {
         // DEADLINE_EXCEEDED
@@ -209,7 +211,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Whether the backend failed, as passive health counts it.
+    /// Whether passive health checks count this as a backend failure.
     package var isBackendFailure: Bool {
         switch self {
         case .connectionRefused, .connectionTerminated, .connectTimeout, .responseTimeout, .responseStalled,
@@ -220,7 +222,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// Whether what the client sends after this cannot be understood any more, so that the connection must end.
+    /// Whether the connection must close because further client bytes cannot be parsed.
     package var endsConnection: Bool {
         switch self {
         case .malformedRequest, .malformedBody, .headTooLarge, .targetTooLong, .bodyTooLarge, .headTimeout,
@@ -233,7 +235,7 @@ package enum AnswerReason: UInt8, CaseIterable, Sendable {
 }
 
 extension AnswerReason {
-    /// The answer to a malformed request head.
+    /// Maps a request parse error to a reason.
     package init(_ error: HeadError) {
         switch error.status {
         case 414: self = .targetTooLong

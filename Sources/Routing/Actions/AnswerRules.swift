@@ -1,30 +1,32 @@
 package import ApusConfiguration
 package import HTTPWire
 
-/// The rules of a listener or a route for answers, prepared once; there is no object where neither has any.
+/// The compiled response settings of a listener or route.
+///
+/// Not created if neither has any.
 package final class AnswerRules: Sendable {
-    /// The operator's error pages; nil where there are none.
+    /// The custom error pages, if any.
     package let pages: ErrorPages?
-    /// Statuses of backends' answers that get one of the node's own texts.
+    /// The backend statuses whose responses are replaced with a local error response.
     private let intercepted: [ClosedRange<Int>]
-    /// Whether what a backend wrote for programs stays.
+    /// Whether machine-readable backend errors are exempt from interception.
     package let sparesPrograms: Bool
-    /// Nil where nothing is compressed.
+    /// The compression rules; nil if compression is off.
     package let compression: CompressionRules?
-    /// See ``Answers/Compression/level``.
+    /// The configured compression level.
     package let compressionLevel: Int
-    /// How URLs in answers are rewritten; nil where that is as by default.
+    /// The rewrite for URLs in responses; nil for the default behavior.
     package let backward: BackwardRewrite?
-    /// Nil for none.
+    /// The compiled `response_rules`, if any.
     package let changes: AnswerChanges?
 
-    /// The rules of a listener, or of one of its routes; nil where there are none.
+    /// Compiles the settings of a listener or route; nil if there are none.
     ///
     /// - Parameters:
-    ///   - answers: What the configuration says.
-    ///   - route: The route; nil for the listener's own.
-    ///   - shelf: Reads the files of pages.
-    /// - Throws: ``PageFault`` for a file that cannot be used.
+    ///   - responses: The configured response settings.
+    ///   - route: The route; nil for the listener itself.
+    ///   - pageCache: Loads error page files.
+    /// - Throws: ``PageFault`` if a file cannot be used.
     package init?(_ answers: Answers, for route: Route? = nil, shelf: PageShelf) throws(PageFault) {
         self.pages = try ErrorPages(answers.pages, shelf: shelf)
         self.intercepted = answers.intercepted ?? []
@@ -41,7 +43,7 @@ package final class AnswerRules: Sendable {
         }
     }
 
-    /// Whether a backend's answer of this status is replaced by one of the node's own.
+    /// Whether a backend response with this status is replaced with a local one.
     package func intercepts(_ status: Int) -> Bool { self.intercepted.contains { $0.contains(status) } }
 }
 
@@ -58,7 +60,7 @@ extension CompressionRules {
 }
 
 extension BackwardRewrite {
-    /// The reverse of what a route rewrites; nil where no answer would change.
+    /// Creates the inverse of a route's rewrite; nil if it would change no response.
     fileprivate init?(_ back: Answers.RewriteBack, for route: Route?) {
         let scope: Scope =
             switch back.scope {
@@ -69,7 +71,7 @@ extension BackwardRewrite {
         let changesHost = route?.rewrite.host != nil && scope != .nothing
         let changesPath = route?.rewrite.path != nil && scope == .all
         let hasTexts = !back.locations.isEmpty || !back.cookiePaths.isEmpty || !back.cookieDomains.isEmpty
-        // Without an object, answers are corrected as they are by default.
+        // Nil selects the default URL corrections.
         guard changesHost || changesPath || hasTexts || scope == .nothing else { return nil }
         let prefix: String? = if case .prefix(let prefix)? = route?.match.path { prefix } else { nil }
         self.init(

@@ -1,9 +1,9 @@
 import HTTPWire
 
-/// The pool that a text with values of maps names for each request.
+/// Selects a pool by name for each request, using a template with map variables.
 package struct NamedPool: Sendable {
     private let text: CompiledTemplate?
-    /// The pools' indices by their names.
+    /// Pool indices, keyed by name.
     private let pools: ByteTable
 
     init(_ text: String, pools: [String]) {
@@ -12,7 +12,7 @@ package struct NamedPool: Sendable {
         self.pools = ByteTable(Dictionary(pairs, uniquingKeysWith: { first, _ in first }))
     }
 
-    /// The pool for a request; nil where none has the name that the text gives.
+    /// The pool index for a request; nil if no pool has the expanded name.
     package func index(for request: RequestView) -> Int? {
         guard let text = self.text else { return nil }
         var name: [UInt8] = []

@@ -1,19 +1,19 @@
 package import ApusConfiguration
 
-/// Prepares the texts and settings of a listener's routes, once for all that differ only in their hosts, path and pool.
+/// Compiles route templates and settings once for all routes that differ only in hosts, path and pool.
 ///
-/// Thousands of routes that a source makes by the same rules have few such differences.
+/// The thousands of routes that a source may generate typically share a few variants.
 package struct PreparedRoutes {
     typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
 
-    /// What routes differ in most often.
+    /// The properties in which routes most often differ.
     private struct Key: Hashable {
         var path: Route.Path?
-        /// Such routes share their options.
+        /// The identity of the options object, which similar routes share.
         var options: ObjectIdentifier
     }
 
-    /// Those of the listener.
+    /// The listener's response settings.
     private let answers: Answers
     private let shelf: PageShelf
     /// The last route with each key.
@@ -45,7 +45,7 @@ package struct PreparedRoutes {
 }
 
 extension Route {
-    /// Whether backends or clients get another path, which may be made of the one that it matches.
+    /// Whether the route rewrites or redirects the path, so that the result may depend on the matched path.
     fileprivate var replacesPath: Bool {
         if case .redirect(let redirect) = self.target, redirect.path != nil { true } else { self.rewrite.path != nil }
     }

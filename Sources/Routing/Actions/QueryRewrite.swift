@@ -1,11 +1,11 @@
 import ApusConfiguration
 import HTTPWire
 
-/// A route's change of the query, compiled once.
+/// A route's compiled query rewrite.
 struct QueryRewrite: Sendable {
     private struct Text: Sendable {
         let plain: [UInt8]
-        /// Nil for a text without values of the request.
+        /// Nil if the string contains no variables.
         let template: CompiledTemplate?
 
         init(_ text: String, for place: TemplatePlace) {
@@ -39,7 +39,7 @@ struct QueryRewrite: Sendable {
         }
     }
 
-    /// The texts that have values.
+    /// The templates that contain variables.
     var templates: [CompiledTemplate] {
         switch self.form {
         case .whole(let text): [text.template].compactMap(\.self)
@@ -52,7 +52,7 @@ struct QueryRewrite: Sendable {
         let and = UInt8(ascii: "&")
         switch self.form {
         case .whole(let text):
-            // Where a request has no query, nothing stands for it behind the last `&`.
+            // An empty original query would leave a dangling `&`.
             var query = text.bytes(values)[...]
             while query.last == and { query.removeLast() }
             return Array(query.drop { $0 == and })
@@ -69,7 +69,7 @@ struct QueryRewrite: Sendable {
 }
 
 extension QueryText {
-    /// A name or a value as it stands in a query.
+    /// Percent-encodes a query parameter name or value.
     fileprivate static func encoded(_ text: [UInt8]) -> [UInt8] {
         var query: [UInt8] = []
         TemplatePlace.query.write(text, .text, to: &query)

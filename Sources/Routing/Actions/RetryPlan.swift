@@ -1,16 +1,16 @@
 package import ApusConfiguration
 
-/// The retry settings of a pool or a route, in the form that exchanges read.
+/// The compiled retry settings of a pool or route.
 package final class RetryPlan: Sendable {
     /// The rules for the state machine.
     package let rules: RetryRules
-    /// Nanoseconds that an attempt has to begin its answer where another one may follow; nil for no such limit.
+    /// Nanoseconds to wait for a response to start when another attempt is possible; nil for no limit.
     package let tryTimeout: UInt64?
-    /// Whether a backend that exceeds that time goes on with the request beside the next one (hedging).
+    /// Whether an attempt that exceeds `perTryTimeout` keeps running alongside the next one (hedging).
     package let hedges: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
     package let wait: UInt64
-    /// The same where nothing is configured.
+    /// The default for `backendWait`.
     package static let usualWait = Retries.defaults.wait.nanoseconds
     private let statuses: [Int]
 
@@ -28,24 +28,26 @@ package final class RetryPlan: Sendable {
         self.statuses = retries.statuses
     }
 
-    /// Whether an answer of this status is a reason to ask another backend.
+    /// Whether this response status triggers a retry on another backend.
     package func isReason(status: Int) -> Bool { status >= 400 && self.statuses.contains(status) }
 }
 
-/// When a request is retried at another backend; unless configured, in all cases that do no harm.
+/// The conditions for retrying a request on another backend.
+///
+/// The default is to retry whenever it is safe.
 package struct RetryRules: Equatable, BitwiseCopyable {
-    /// Attempts for one request, the first included.
+    /// The maximum number of attempts, including the first.
     package var attemptsMax: Int
-    /// Whether a connection that cannot be opened is a reason.
+    /// Whether to retry after a connect failure.
     package var onConnectFailure: Bool
-    /// Whether a connection that ends before the answer is one.
+    /// Whether to retry when the connection closes before the response.
     package var onReset: Bool
-    /// Whether a request may reach two backends whose method is not idempotent.
+    /// Whether a non-idempotent request may be sent to more than one backend.
     package var includesNonIdempotent: Bool
-    /// Whether an answer's status, or a long wait for it, may be a reason.
+    /// Whether a response status or a per-try timeout can trigger a retry.
     package var looksAtAnswers: Bool
 
-    /// The rules of a request whose pool and route have none.
+    /// Creates the default rules.
     package init() {
         self.attemptsMax = Self.usualAttempts
         self.onConnectFailure = true
@@ -54,6 +56,6 @@ package struct RetryRules: Equatable, BitwiseCopyable {
         self.looksAtAnswers = false
     }
 
-    /// The usual number of attempts: the first and three more.
+    /// The default number of attempts: the first plus three retries.
     package static var usualAttempts: Int { 4 }
 }

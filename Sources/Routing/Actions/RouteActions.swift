@@ -1,10 +1,10 @@
 package import ApusConfiguration
 package import Files
 
-/// What a route does beyond naming a pool, prepared once.
+/// The compiled actions of a route that does more than forward to a pool.
 ///
-/// It has indices of pools, which mean others after a reload: whoever keeps it for longer has to keep the pools too. Exchanges keep
-/// its ``settings``.
+/// Its pool indices are invalid after a reload, so a long-lived holder must also retain the pools. Exchanges retain
+/// only ``settings``.
 package final class RouteActions: Sendable {
     package enum Target: Sendable {
         case pool(Int)
@@ -15,21 +15,21 @@ package final class RouteActions: Sendable {
     }
 
     package let place: RoutePlace
-    /// Where requests go, apart from those for files.
+    /// The destination of requests that are not served from static files.
     package let target: Target
-    /// Answers requests for which it has a file; nil for none.
+    /// The static file directory, if any.
     package let files: ServedFolder?
-    /// Whether nothing answers requests for which there is no file.
+    /// Whether there is no fallback target for missing files.
     package let hasOnlyFiles: Bool
-    /// Copies for another pool; nil for none.
+    /// The request mirroring settings, if any.
     package let mirror: Route.Mirror?
-    /// The templates of those settings that have values of the request; nil for none.
+    /// The templates of settings that contain request variables, if any.
     package let templates: RouteTemplates?
-    /// The route's limits on clients, which count besides the listener's.
+    /// The route's client limits, applied in addition to the listener's.
     package let limits: [RequestLimit]
-    /// What holds for a request until its end.
+    /// The settings that apply for the lifetime of a request.
     package let settings: RouteSettings
-    /// Whether others than the listener's routes decide by the path.
+    /// Whether something other than the listener's routes makes decisions based on the path.
     let hasPathJudge: Bool
 
     init(_ route: Route, at place: RoutePlace, limiters: RateLimiterMaker?, prepared: PreparedRoutes.Prepared) {
@@ -54,7 +54,7 @@ package final class RouteActions: Sendable {
 }
 
 extension Route {
-    /// The pool of a route that does nothing but lead there; nil for all others.
+    /// The pool index if the route only forwards to a pool; otherwise nil.
     package var plainPool: Int? {
         guard case .pool(let pool) = self.target, self == Route(match: self.match, pool: pool) else { return nil }
         return pool

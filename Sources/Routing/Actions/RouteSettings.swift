@@ -1,29 +1,29 @@
 import ApusConfiguration
 package import HTTPWire
 
-/// What a route sets for its requests until their end.
+/// The route settings that apply for the lifetime of a request.
 ///
-/// Exchanges keep it, over reloads too, so it has no index of a pool or of a route.
+/// Exchanges retain them across reloads, so they contain no pool or route indices.
 package final class RouteSettings: Sendable {
-    /// Changes of what the backend sees; nil for none.
+    /// The changes to the forwarded request, if any.
     package let requestChanges: RequestChanges?
-    /// Changes of what the client sees; nil for none.
+    /// The edits to response headers, if any.
     package let responseChanges: HeadChanges?
-    /// Replaces the pool's timeout, in nanoseconds; nil keeps that, as for the others.
+    /// Overrides the pool's response timeout, in nanoseconds.
     package let responseTimeout: UInt64?
-    /// See ``responseTimeout``.
+    /// Overrides the idle timeout, in nanoseconds.
     package let idleTimeout: UInt64?
-    /// See ``responseTimeout``.
+    /// Overrides the body timeout, in nanoseconds.
     package let bodyTimeout: UInt64?
-    /// See ``responseTimeout``.
+    /// Overrides the tunnel timeout, in nanoseconds.
     package let tunnelTimeout: UInt64?
-    /// Bytes of a request's body at most; nil keeps the listener's limit.
+    /// Overrides the listener's request body size limit, in bytes.
     package let bodySizeMax: UInt64?
-    /// Replaces the pool's retry settings; nil keeps those.
+    /// Overrides the pool's retry settings.
     package let retries: RetryPlan?
-    /// Protocols that clients may change to, in place of the listener's; nil keeps those.
+    /// Overrides the listener's allowed upgrade protocols.
     package let upgrades: UpgradeProtocols?
-    /// The answer rules of the route, or else of its listener; nil for none.
+    /// The response policy of the route, or else of its listener, if any.
     package let answers: AnswerRules?
 
     init(_ route: Route, answers: AnswerRules?) {
@@ -56,9 +56,9 @@ package final class RouteSettings: Sendable {
 }
 
 extension Route {
-    /// The beginning of the path that is removed on the way to the backend; empty where it gets another beginning.
+    /// The path prefix stripped before forwarding; empty if the prefix is replaced with an unrelated one.
     ///
-    /// `/api/v1` that becomes `/v1` loses `/api`.
+    /// Rewriting `/api/v1` to `/v1` strips `/api`.
     var strippedPrefix: String {
         guard case .prefix(let new)? = self.rewrite.path, case .prefix(let old)? = self.match.path, old != "/" else {
             return ""
@@ -69,7 +69,7 @@ extension Route {
 }
 
 extension HeadChanges {
-    /// The changes of a configuration; nil when there are none.
+    /// Compiles configured header changes; nil if there are none.
     convenience init?(_ changes: Route.HeaderChanges) {
         guard !changes.isEmpty else { return nil }
         self.init(
@@ -80,12 +80,12 @@ extension HeadChanges {
 }
 
 extension PathRewrite {
-    /// The change of a configuration; `match` is the route's.
+    /// Compiles a configured path change for a route with this `match`.
     init(_ change: Route.PathChange, match: Route.Match) {
         switch (change, match.path) {
         case (.whole(let path), _): self.init(whole: path)
         case (.prefix(let prefix), .prefix(let matched)): self.init(prefix: prefix, replacing: matched)
-        // A checked configuration has no other case.
+        // Validation rules out this case.
         case (.prefix(let prefix), _): self.init(prefix: prefix, replacing: "/")
         }
     }

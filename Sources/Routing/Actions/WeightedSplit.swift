@@ -1,12 +1,12 @@
 package import ApusConfiguration
 
-/// Chooses one of several pools for each request, in exact proportion to their weights on the mean.
+/// Splits requests between pools in proportion to their weights.
 package struct WeightedSplit: Sendable {
-    /// Those with a weight above 0.
+    /// The shares with a positive weight.
     private let shares: [Route.Share]
-    /// For each of them, the sum of the weights up to and including its own.
+    /// The cumulative weight at each share.
     private let bounds: [UInt64]
-    /// The part of requests by which they are assigned to pools; ``HashSource/none`` for a random choice.
+    /// The request attribute hashed to choose a pool; ``HashSource/none`` chooses at random.
     package let key: HashSource
 
     init(_ shares: [Route.Share], key: Pool.HashKey?) {
@@ -17,16 +17,16 @@ package struct WeightedSplit: Sendable {
         self.key = key.map(HashSource.init) ?? .none
     }
 
-    /// The share for a number that is spread evenly over all of `UInt64`; nil where none has a weight.
+    /// Maps a uniformly distributed number to a share; nil if all weights are 0.
     ///
-    /// Numbers keep their pool when weights change, as far as the new weights allow: pools lie next to one another.
+    /// Shares occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
     package func share(for number: UInt64) -> Route.Share? {
         guard let total = self.bounds.last else { return nil }
         let point = number.multipliedFullWidth(by: total).high
         return self.shares[self.bounds.firstIndex { point < $0 } ?? 0]
     }
 
-    /// Spreads a hash key, so that the choice of the pool says nothing about the choice of a backend by the same key.
+    /// Remixes a hash key so that the pool choice is independent of a backend choice that uses the same key.
     package static func spread(_ key: UInt64) -> UInt64 {
         var mixed = key ^ 0x5851_F42D_4C95_7F2D
         mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9

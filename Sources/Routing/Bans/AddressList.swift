@@ -4,16 +4,16 @@ import FoundationEssentials
 import HTTPWire
 import Synchronization
 
-/// The addresses of a list that others keep, as it was read last.
+/// The most recently loaded contents of an external IP blocklist.
 package final class AddressList: Sendable {
-    /// Why a text is no list.
+    /// The reason a blocklist could not be loaded.
     package struct Fault: Error, Equatable {
         package var text: String
     }
 
     private typealias Number = (UInt64, UInt64)
 
-    /// Ranges that do not overlap, in their order, and how many entries they were made of.
+    /// Sorted, disjoint address ranges, and the number of entries they were merged from.
     private let contents = Mutex<(ranges: [(first: Number, last: Number)], count: Int)>(([], 0))
 
     package init() {}
@@ -28,9 +28,11 @@ package final class AddressList: Sendable {
         }
     }
 
-    /// Takes the entries of a text in the place of the present ones, which stay when it throws.
+    /// Replaces the entries with those parsed from `bytes`.
+    ///
+    /// Keeps the old ones if it throws.
     package func read(_ bytes: [UInt8]) throws(Fault) {
-        // A network that has all of IPv4, or all addresses, is a mistake in any list.
+        // Ignore networks that cover all of IPv4 or all addresses; they are always a mistake.
         let networks = try Self.networks(in: bytes).filter {
             !($0.address.high == 0 && $0.prefix <= 96 && $0.last.low >= IPAddress(v4: .max).low)
         }
@@ -48,7 +50,9 @@ package final class AddressList: Sendable {
         self.contents.withLock { [ranges] in $0 = (ranges, networks.count) }
     }
 
-    /// Reads a file; blocks.
+    /// Loads the list from a file.
+    ///
+    /// Blocks.
     package func read(file path: String) throws(Fault) {
         let bytes: [UInt8]
         do throws(FileFailure) {
@@ -73,7 +77,7 @@ package final class AddressList: Sendable {
 
     // MARK: Formats
 
-    /// Reads lines that begin with an address, CrowdSec's CSV and JSON, and Spamhaus's lines of JSON.
+    /// Parses one address per line, CrowdSec's CSV or JSON, or Spamhaus's JSON lines.
     private static func networks(in bytes: [UInt8]) throws(Fault) -> [IPNetwork] {
         let text = Document.text(of: bytes).trimmingPrefix("\u{FEFF}")
         if let first = text.first(where: { !$0.isWhitespace }), "[{n".contains(first), JSONLimits.allow(text.utf8),
@@ -96,9 +100,9 @@ package final class AddressList: Sendable {
                 strange.append(index + 1)
             }
         }
-        // A page that tells of an error must not pass for an empty list.
+        // Do not mistake an error page for an empty list.
         if let line = strange.first, strange.count > networks.count {
-            throw Fault(text: "line \(line) has no address; write one address or network in each line")
+            throw Fault(text: "line \(line) has no address; use one IP address or network per line")
         }
         return networks
     }
@@ -109,7 +113,7 @@ package final class AddressList: Sendable {
     }
 }
 
-/// The addresses in a value of JSON: an entry of Spamhaus, or CrowdSec's decisions, alerts and streams.
+/// The addresses in a Spamhaus JSON entry, or in CrowdSec's decisions, alerts and streams.
 private struct ListedValue: Decodable {
     var texts: [String] = []
 
@@ -125,12 +129,12 @@ private struct ListedValue: Decodable {
         } else {
             let object = try decoder.container(keyedBy: CodingKeys.self)
             guard object.allKeys.contains(where: { $0 != .message }) else {
-                throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "no entry of a list"))
+                throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "not a blocklist entry"))
             }
             for key in [CodingKeys.decisions, .new] {
                 self.texts += try object.decodeIfPresent(ListedValue.self, forKey: key)?.texts ?? []
             }
-            // CrowdSec also has decisions for a captcha, and some that are only tried out.
+            // Skip CrowdSec's captcha and simulated decisions.
             let isBan = try object.decodeIfPresent(String.self, forKey: .type).map { $0.lowercased() == "ban" } ?? true
             guard isBan, try object.decodeIfPresent(Bool.self, forKey: .simulated) != true else { return }
             self.texts += try [CodingKeys.cidr, .value].compactMap {

@@ -5,16 +5,16 @@ package import Sharing
 import Statistics
 import Synchronization
 
-/// The bans of a node and what counts towards new ones, for all event loops and across reloads.
+/// A node's bans and offense counts, shared by all event loops and kept across reloads.
 ///
-/// Times are milliseconds since 1970. The number of an entry is a limit in requests a minute, and 0 for a ban.
+/// Times are Unix milliseconds. An entry's number is a rate limit in requests per minute, or 0 for a full ban.
 package final class BanBook: Sendable {
-    /// For how long a ban that has ended makes the next one longer.
+    /// How long an expired ban still lengthens the next one.
     private static let memory: UInt64 = 86_400_000
 
     /// The bans of single clients and of keys.
     package let clients = SharedTable(entries: 192_000, bytes: 64 << 20, seed: .random(in: 1 ... .max))
-    /// Operators' bans of other networks, which are looked up for each length that one of them has.
+    /// Manual bans of whole networks, looked up once per prefix length in use.
     package let networks = SharedTable(entries: 16_384, bytes: 8 << 20, seed: .random(in: 1 ... .max))
     private let lengths = Mutex<(changes: UInt64, all: [Int])>((0, []))
     private let offenses = Mutex(OffenseCounts())
@@ -24,19 +24,21 @@ package final class BanBook: Sendable {
 
     package init(node: String) { self.node = node }
 
-    /// Whether there ever was a ban.
+    /// Whether any ban has ever been recorded.
     var isUsed: Bool { self.clients.changes != 0 || self.networks.changes != 0 }
 
     package func table(of subject: BanSubject) -> SharedTable {
         subject.key.kind >= BanSubject.clientKind ? self.clients : self.networks
     }
 
-    /// The entry that holds for somebody now.
+    /// The subject's active entry, if any.
     package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedEntry? {
         self.table(of: subject)[subject.key].flatMap { $0.end > now() ? $0 : nil }
     }
 
-    /// The entry that holds for an address now: a ban before a limit, and the client's own before that of a network.
+    /// The active entry for an address.
+    ///
+    /// A ban takes precedence over a limit, and a client entry over a network entry.
     package func record(for address: IPAddress, now: @autoclosure () -> UInt64) -> KeyedEntry? {
         let client = BanSubject(client: address)
         var found = self.entry(of: client, now: now()).map { KeyedEntry(client.key, $0) }
@@ -60,7 +62,7 @@ package final class BanBook: Sendable {
         }
     }
 
-    /// The list at a place, which is empty until somebody has read it.
+    /// The blocklist for a source, which is empty until first loaded.
     package func list(_ source: BanList) -> AddressList {
         self.lists.withLock { lists in
             let list = lists[source.place] ?? AddressList()
@@ -69,14 +71,16 @@ package final class BanBook: Sendable {
         }
     }
 
-    // MARK: Operators
+    // MARK: Manual bans
 
-    /// Bans somebody until a time, or limits their requests a minute; a time that has come takes a ban back.
+    /// Bans or rate-limits a subject until `end`.
+    ///
+    /// An `end` that is not in the future lifts the ban.
     package func set(_ subject: BanSubject, until end: UInt64, limit: Int = 0, reason: String, now: UInt64)
         -> KeyedEntry?
     {
         let entry = self.table(of: subject).change(subject.key) { present in
-            // A member that was away must not bring the former entry back.
+            // Outlive the old entry, so that a returning member cannot resurrect it.
             var entry = SharedEntry(time: now, end: end, expiry: max(end, present?.expiry ?? 0))
             (entry.number, entry.isPrecious) = (UInt32(clamping: limit), true)
             entry.content = Packer.bytes(BanFacts(level: 0, reason: reason, origin: self.node))
@@ -95,14 +99,14 @@ package final class BanBook: Sendable {
         self.clients.announce()
     }
 
-    /// Counts offenses at another node.
+    /// Counts offenses reported by another node.
     package func receive(_ offenses: [Offenses], now: UInt64) {
         for some in offenses { self.add(some, by: nil, now: now) }
     }
 
     private func add(_ offenses: Offenses, by own: CountingRule?, now: UInt64) {
         let former = self.clients[offenses.subject]
-        // A limit is no ban: who exceeds it all the time may get one.
+        // A rate-limited client that keeps offending can still be banned.
         let since = former?.number == 0 ? former?.end ?? 0 : 0
         guard since <= now, let rule = self.offenses.withLock({ $0.add(offenses, by: own, since: since, now: now) })
         else {
@@ -123,10 +127,10 @@ package final class BanBook: Sendable {
         }
     }
 
-    /// The offenses at this node that the members do not know yet.
+    /// Removes and returns the local offenses not yet reported to other members.
     package func takeUntoldOffenses() -> [Offenses] { self.offenses.withLock { $0.takeUntold() } }
 
-    /// The first ten bans that rules have made here since the last call, for the log.
+    /// The first ten bans created by rules on this node since the last call, for logging.
     package func takeNewBans() -> [KeyedEntry] {
         self.made.withLock { made in
             defer { made.untold = [] }
@@ -134,10 +138,10 @@ package final class BanBook: Sendable {
         }
     }
 
-    /// How many bans rules have made at this node.
+    /// The number of bans created by rules on this node.
     package var madeCount: Int { self.made.withLock { $0.count } }
 
-    /// Forgets offenses that count no more, and lists that are not among these.
+    /// Removes expired offenses, and blocklists that are not in `sources`.
     package func sweep(keeping sources: [BanList], now: UInt64) {
         self.offenses.withLock { $0.sweep(now: now) }
         self.lists.withLock { lists in

@@ -3,20 +3,24 @@ package import HTTPWire
 package import Sharing
 package import Statistics
 
-/// Whom a ban is for.
+/// The target of a ban: a network or a hashed key.
 package enum BanSubject: Sendable, Hashable {
     case network(IPNetwork)
     /// The hash of a rule's `key` and of its value, which may be a secret.
     case key(UInt64)
 
-    /// Kinds of keys: one client by its address, another network by its prefix, or the value of a key.
+    /// Table key kinds for a single client and a hashed key.
+    ///
+    /// Other networks use their prefix length as the kind.
     static let (clientKind, keyKind): (UInt8, UInt8) = (254, 255)
     private static let keyPrefix = "key-"
 
-    /// The client at an address: that address, or its network of IPv6.
+    /// The subject for one client: an IPv4 address or an IPv6 /64.
     package init(client address: IPAddress) { self = .network(IPNetwork(address, prefix: address.isIPv4 ? 32 : 64)) }
 
-    /// Reads what ``text`` is; an address alone stands for its client.
+    /// Parses the format of ``text``.
+    ///
+    /// A bare address means a single client.
     package init?(_ text: String) {
         if text.hasPrefix(Self.keyPrefix), let hash = UInt64(text.dropFirst(Self.keyPrefix.count), radix: 16) {
             self = .key(hash)
@@ -55,12 +59,12 @@ package enum BanSubject: Sendable, Hashable {
     }
 }
 
-/// What people are told of a ban; the content of its entry.
+/// The details of a ban shown to operators, stored as its entry's content.
 package struct BanFacts: Packable, Sendable, Equatable {
-    /// The number of a rule's ban among those that followed one another, from 1; 0 for an operator's.
+    /// The escalation level, counting consecutive rule bans from 1; 0 for a manual ban.
     package var level = 0
     package var reason = ""
-    /// The node that has made it.
+    /// The node that created the ban.
     package var origin = ""
 
     package init() {}

@@ -3,18 +3,18 @@ import Balancing
 package import Base
 import HTTPWire
 
-/// A rule of `ban` as requests meet it.
+/// A compiled `ban` rule.
 package final class CountingRule: Sendable {
-    /// The same on all nodes with the same configuration.
+    /// An identifier that is equal on all nodes with the same configuration.
     let id: UInt64
     let count: Int
-    /// Milliseconds.
+    /// The counting window in milliseconds.
     let window: UInt64
-    /// What its bans say of themselves.
+    /// The reason recorded in this rule's bans.
     let reason: String
     let key: LimitKey
     private let rule: BanRule
-    /// Nil where clients go by their addresses.
+    /// The source of the client key; nil uses the IP address.
     private let source: HashSource?
     private let keySeed: UInt64
     private let paths: [[UInt8]]
@@ -22,7 +22,9 @@ package final class CountingRule: Sendable {
     fileprivate let book: BanBook
     private static let site = RequestField("sec-fetch-site")
 
-    /// `owner`: Names the listener or the route, and the rule's place there.
+    /// Compiles a rule.
+    ///
+    /// `owner` identifies the listener or route and the rule's index in it.
     init(_ rule: BanRule, owner: String, exempt: AddressSet, book: BanBook) {
         (self.rule, self.exempt, self.book) = (rule, exempt, book)
         (self.id, self.count, self.window) = (XXH64.hash(owner), rule.count, rule.window.nanoseconds / 1_000_000)
@@ -47,13 +49,13 @@ package final class CountingRule: Sendable {
         }
     }
 
-    /// Milliseconds of a client's first ban, its second, and so on.
+    /// The ban duration in milliseconds at an escalation level, starting from 1.
     func duration(level: Int) -> UInt64 {
         let (first, longest) = (self.rule.duration.nanoseconds / 1_000_000, self.rule.longest.nanoseconds / 1_000_000)
         return min(first << min(level - 1, 26), longest)
     }
 
-    /// Who a request would count against; nil where nothing that becomes of it can count, and no ban of a key can hold.
+    /// The subject that a request would count against; nil if no outcome can count and no key ban can apply.
     package func suspect(in request: RequestView) -> Suspect? {
         guard !self.exempt.contains(request.client.address) else { return nil }
         let isTrapped = self.isTrap(request)
@@ -64,7 +66,7 @@ package final class CountingRule: Sendable {
         return request.client.address.map { Suspect(rule: self, subject: BanSubject(client: $0), isTrapped: isTrapped) }
     }
 
-    /// The same for a request of which only the client's address is known.
+    /// The candidate for a request of which only the client address is known.
     package func suspect(at address: IPAddress?) -> Suspect? {
         guard let address, !self.exempt.contains(address) else { return nil }
         return Suspect(rule: self, subject: BanSubject(client: address), isTrapped: false)
@@ -79,7 +81,7 @@ package final class CountingRule: Sendable {
                         || path[trap.count] == UInt8(ascii: "/"))
             }
         }
-        // Any page on the web can make its visitors' browsers ask for a trap.
+        // Ignore cross-site requests: any web page could make its visitors' browsers request a trap path.
         return isAsked && !Self.site.contains(in: request) { $0.elementsEqual("cross-site".utf8) }
     }
 
@@ -93,12 +95,12 @@ package final class CountingRule: Sendable {
     }
 }
 
-/// The client of a request under way, which may turn out to count against it.
+/// The client of an in-flight request whose outcome may count as an offense.
 package struct Suspect: Sendable {
-    /// What became of the request.
+    /// The outcome of the request.
     package struct Outcome {
         var status: Int
-        /// Whether no backend was asked.
+        /// Whether the response was generated without contacting a backend.
         var isOwn: Bool
         var hasFailedToSignIn: Bool
 
@@ -111,13 +113,17 @@ package struct Suspect: Sendable {
     let subject: BanSubject
     let isTrapped: Bool
 
-    /// Whether its key is banned; addresses are looked at before any rule.
+    /// Whether the candidate's key is banned.
+    ///
+    /// Addresses are checked earlier, before any rule.
     package var isBanned: Bool {
         guard case .key = self.subject else { return false }
         return self.rule.book.entry(of: self.subject, now: WallClock.milliseconds) != nil
     }
 
-    /// Counts the request, if the rule says so; `now`: Milliseconds since 1970.
+    /// Counts an offense if the outcome matches the rule.
+    ///
+    /// `now` is in Unix milliseconds.
     package func judge(_ outcome: Outcome, now: @autoclosure () -> UInt64) {
         guard self.isTrapped || self.rule.counts(outcome) else { return }
         self.rule.book.count(self.subject, by: self.rule, now: now())

@@ -3,37 +3,39 @@ package import Base
 import HTTPWire
 import Sharing
 
-/// Whom one listener refuses for a ban or since a list has them.
+/// Enforces bans and blocklists for one listener.
 package final class ListenerBans: Sendable {
     private let book: BanBook
     private let buckets: BucketTable
-    /// The proxies and fronts before the listener, and what any rule excepts.
+    /// Trusted proxies, PROXY protocol senders, and addresses that any rule excepts.
     private let exempt: AddressSet
     private let lists: [AddressList]
 
-    /// `excepted`: See ``Configuration/neverBanned``.
+    /// Creates the listener's ban state.
+    ///
+    /// `excepted` lists the addresses that are never banned.
     package init(_ listener: Listener, excepted: [AddressRange], book: BanBook, buckets: BucketTable) {
         (self.book, self.buckets) = (book, buckets)
         self.exempt = AddressSet(listener.trustedProxies + listener.acceptProxy + excepted)
         self.lists = listener.bans.flatMap(\.lists).map { book.list($0) }
     }
 
-    /// The rules of the listener or of one of its routes, as limits that requests pass.
+    /// Compiles the ban rules of the listener or one of its routes into request limits.
     func limits(_ rules: [BanRule], owner: String) -> [RequestLimit] {
         rules.enumerated().filter(\.element.countsAnything).map { place, rule in
             .ban(CountingRule(rule, owner: "\(owner) \(place)", exempt: self.exempt, book: self.book))
         }
     }
 
-    /// Whether a peer may not even connect.
+    /// Whether connections from a peer are rejected outright.
     package func turnsAway(_ address: IPAddress?) -> Bool {
         guard let address, let record = self.record(for: address) else { return false }
         return record.entry.number == 0
     }
 
-    /// Why a client's request is refused, and the seconds after which it may come again; nil for one that may go on.
+    /// The rejection reason and Retry-After seconds for a client's request; nil if it is allowed.
     ///
-    /// `now`: Nanoseconds of the monotonic clock.
+    /// `now` is in monotonic nanoseconds.
     package func refusal(of address: IPAddress?, now: UInt64) -> (reason: AnswerReason, retryAfter: Int?)? {
         guard let address, let record = self.record(for: address) else { return nil }
         guard record.entry.number > 0 else { return (.banned, nil) }
@@ -42,7 +44,9 @@ package final class ListenerBans: Sendable {
         return wait.map { (.rateLimited, Int(clamping: $0 / 1_000_000_000 + 1)) }
     }
 
-    /// A record without a limit stands for a list, too.
+    /// The entry that applies to an address.
+    ///
+    /// A blocklist match is returned as a full ban.
     private func record(for address: IPAddress) -> KeyedEntry? {
         guard !self.lists.isEmpty || self.book.isUsed else { return nil }
         let isListed = self.lists.contains { $0.contains(address) }

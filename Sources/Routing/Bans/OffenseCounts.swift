@@ -1,12 +1,12 @@
 import Sharing
 package import Statistics
 
-/// What has counted against one client by one rule at one node, as members tell one another.
+/// One client's offenses against one rule on one node, as reported to other members.
 package struct Offenses: Packable, Sendable, Equatable {
     var rule: UInt64 = 0
     var subject = SharedKey(high: 0, low: 0, kind: 0)
     var count = 0
-    /// Milliseconds for which they count.
+    /// How long the offenses count, in milliseconds.
     var window: UInt64 = 0
 
     package init() {}
@@ -19,7 +19,9 @@ package struct Offenses: Packable, Sendable, Equatable {
     }
 }
 
-/// The offenses of all clients at all nodes that still count; times are milliseconds of this node's clock.
+/// The unexpired offenses of all clients across the cluster.
+///
+/// Times are milliseconds on this node's clock.
 struct OffenseCounts {
     struct Key: Hashable {
         var rule: UInt64
@@ -27,18 +29,20 @@ struct OffenseCounts {
     }
 
     private struct Record {
-        /// The oldest first.
+        /// Offense counts by time, oldest first.
         var marks: [(time: UInt64, count: Int)] = []
         var window: UInt64 = 0
-        /// Set once the client has offended at this node: only such nodes ban it, so that not all send the same ban.
+        /// Set once the client offends on this node.
+        ///
+        /// Only such nodes ban it, so that not every node sends the same ban.
         var rule: CountingRule?
 
         var sum: Int { self.marks.reduce(0) { $0 + $1.count } }
     }
 
-    /// Clients that are remembered, and that are told in one message.
+    /// The maximum number of clients tracked, and reported in one message.
     static let limits = (clients: 65_536, untold: 4_096)
-    /// Offenses within this part of a window share one time.
+    /// The time resolution: offenses within this fraction of a window share a timestamp.
     private static let grain: UInt64 = 32
 
     private var records: [Key: Record] = [:]
@@ -46,9 +50,9 @@ struct OffenseCounts {
 
     var count: Int { self.records.count }
 
-    /// Adds offenses, and returns the rule if that bans the client now.
+    /// Adds offenses and returns the rule if its threshold is reached.
     ///
-    /// `rule`: Nil for those of another node. `since`: The end of the client's last ban, before which nothing counts.
+    /// `rule` is nil for offenses on other nodes. Offenses before `since`, the end of the last ban, are ignored.
     mutating func add(_ offenses: Offenses, by rule: CountingRule?, since: UInt64, now: UInt64) -> CountingRule? {
         let key = Key(rule: offenses.rule, subject: offenses.subject)
         if self.records.count >= Self.limits.clients { self.makeRoom(now: now) }
@@ -76,12 +80,12 @@ struct OffenseCounts {
         return Array(self.untold.values)
     }
 
-    /// Forgets the clients of which nothing counts any more.
+    /// Removes clients whose offenses have all expired.
     mutating func sweep(now: UInt64) {
         self.records = self.records.filter { ($0.value.marks.last?.time ?? 0) &+ $0.value.window > now }
     }
 
-    /// Keeps the half that has offended most.
+    /// Keeps the half of the clients with the most offenses.
     private mutating func makeRoom(now: UInt64) {
         self.sweep(now: now)
         let sums = self.records.map { (key: $0.key, sum: $0.value.sum) }.sorted { $0.sum > $1.sum }

@@ -5,14 +5,16 @@ enum FormScanner {
     enum Finding: Equatable {
         case found([UInt8])
         case missing
-        /// The field occurs twice or a percent escape is broken: readers differ in what they make of that.
+        /// The field is duplicated or has an invalid percent escape, which parsers handle differently.
         case unclear
     }
 
     /// Bytes between two checks of the budget.
     private static let bytesPerLook = 4_096
 
-    /// The values of the fields that a table has numbers for, in the order of these; all are unclear where the budget is spent.
+    /// Looks up the fields in `names`, in index order.
+    ///
+    /// All results are ambiguous if the budget runs out.
     static func values(
         of names: ByteTable,
         in body: UnsafeRawBufferPointer,
@@ -48,7 +50,9 @@ enum FormScanner {
         return findings
     }
 
-    /// Calls a closure with a text without `+` and percent escapes; nil for a broken escape.
+    /// Calls `body` with the form-decoded bytes.
+    ///
+    /// Returns nil for an invalid escape.
     private static func withDecoded<Result>(
         _ text: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
@@ -85,7 +89,7 @@ enum FormScanner {
         }
     }
 
-    /// Whether a request says that its body is a form; parameters of the media type do not matter.
+    /// Whether the request's Content-Type is a URL-encoded form, ignoring parameters.
     static func isForm(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer) -> Bool {
         let name: StaticString = "content-type"
         let type: StaticString = "application/x-www-form-urlencoded"

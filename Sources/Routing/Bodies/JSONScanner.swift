@@ -1,16 +1,16 @@
 import HTTPWire
 
-/// Reads a JSON document (RFC 8259) once for all pointers of a tree, strictly and without building anything else.
+/// Evaluates many JSON pointers in one strict pass over a document (RFC 8259), without building a tree of values.
 ///
-/// The whole document is checked, so that no two readers can disagree on where it ends; names that occur twice on the
-/// way make a value unclear, since some readers take the first and some the last.
+/// The whole document is validated so that parsers cannot disagree on where it ends. A duplicate key on a pointer's
+/// path makes its value ambiguous, because some parsers use the first and others the last.
 struct JSONScanner {
-    /// What a document has at a pointer.
+    /// The value found at a pointer.
     enum Finding {
         case missing
-        /// The document is malformed or nested too deeply, or a name on the way occurs twice.
+        /// The document is malformed or too deeply nested, or a key on the path is duplicated.
         case unclear
-        /// The text of a string, escapes undone.
+        /// An unescaped string.
         case string([UInt8])
         /// A number, `true`, `false` or `null` as it is written.
         case literal(UnsafeRawBufferPointer)
@@ -18,7 +18,7 @@ struct JSONScanner {
         case container
     }
 
-    /// Containers within one another at most: a recursion that deep is far from the end of a thread's stack.
+    /// The maximum nesting depth, which keeps recursion well within a thread's stack.
     static let depthMax = 128
 
     /// Bytes between two checks of the budget; a single string may go beyond it.
@@ -30,7 +30,7 @@ struct JSONScanner {
     private var position = 0
     /// How many bytes were charged to the budget.
     private var paid = 0
-    /// By the numbers of the pointers.
+    /// The results, by pointer index.
     private var findings: [Finding]
     /// How often each node of the tree was reached.
     private var visits: [UInt8]
@@ -43,7 +43,9 @@ struct JSONScanner {
         self.visits = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
-    /// What the document has at each pointer, in the order of their numbers; all is unclear where the budget is spent.
+    /// Looks up every pointer, in index order.
+    ///
+    /// All results are ambiguous if the budget runs out.
     static func values(
         at tree: PointerTree,
         in bytes: UnsafeRawBufferPointer,
@@ -57,7 +59,7 @@ struct JSONScanner {
         return scanner.findings
     }
 
-    /// Makes the findings unclear at or below a node that was reached twice.
+    /// Marks results at or below a duplicated key as ambiguous.
     private mutating func forgetRepeated() {
         guard self.visits.contains(where: { $0 > 1 }) else { return }
         for (place, node) in self.tree.nodes.enumerated() {
@@ -66,14 +68,16 @@ struct JSONScanner {
         }
     }
 
-    /// Notes that a node of the tree was reached; -1 stands for a value outside of the tree.
+    /// Counts a visit to a tree node and returns its index, or -1 for a value outside the tree.
     private mutating func visit(_ place: Int?) -> Int {
         guard let place else { return -1 }
         self.visits[place] = min(2, self.visits[place] + 1)
         return place
     }
 
-    /// The next byte; 0, which no document has outside of strings, at the end.
+    /// The next byte, or 0 at the end of the input.
+    ///
+    /// NUL is never valid outside strings.
     private var next: UInt8 { self.position < self.bytes.count ? self.bytes[self.position] : 0 }
 
     private mutating func skipSpace() {
@@ -91,9 +95,9 @@ struct JSONScanner {
         return true
     }
 
-    /// Moves over a value with the space around it; false when there is none.
+    /// Parses a value and its leading whitespace.
     ///
-    /// `place`: Its node in the tree; -1 outside of it.
+    /// Returns false if it is invalid. `nodeIndex` is -1 outside the tree.
     private mutating func value(at place: Int, depth: Int) -> Bool {
         guard depth <= Self.depthMax, self.pay() else { return false }
         self.skipSpace()
@@ -120,7 +124,9 @@ struct JSONScanner {
         }
     }
 
-    /// Charges what was read since the last time to the budget; false when that is spent.
+    /// Charges newly read bytes to the budget.
+    ///
+    /// Returns false if it is exhausted.
     private mutating func pay() -> Bool {
         let count = self.position - self.paid
         guard count >= Self.bytesPerLook else { return true }
@@ -171,7 +177,7 @@ struct JSONScanner {
         return false
     }
 
-    /// Moves over `[-] int [frac] [exp]`.
+    /// Parses `[-] int [frac] [exp]`.
     private mutating func number() -> Bool {
         _ = self.take(UInt8(ascii: "-"))
         let startsWithZero = self.next == UInt8(ascii: "0")
@@ -192,9 +198,9 @@ struct JSONScanner {
     }
 
     private struct Text {
-        /// As it is written between the quotes.
+        /// The raw bytes between the quotes.
         let written: UnsafeRawBufferPointer
-        /// The same with its escapes undone; nil where it has none, or was not to be kept.
+        /// The unescaped bytes; nil if there are no escapes or the string is not needed.
         let plain: [UInt8]?
 
         /// Calls a closure with the decoded text.
@@ -203,12 +209,12 @@ struct JSONScanner {
         }
     }
 
-    /// Moves over a string; nil when it is none.
+    /// Parses a string; nil if it is invalid.
     private mutating func string(keeping: Bool) -> Text? {
         self.position += 1
         let start = self.position
         var text: [UInt8] = []
-        // Where the part begins that is not in `text` yet.
+        // The start of the bytes not yet copied to `text`.
         var rest = start
         while self.position < self.bytes.count {
             let byte = self.bytes[self.position]
@@ -237,7 +243,7 @@ struct JSONScanner {
         return nil
     }
 
-    /// Moves over what follows a backslash.
+    /// Parses the escape sequence after a backslash.
     private mutating func escape() -> Unicode.Scalar? {
         let byte = self.next
         self.position += 1
@@ -253,7 +259,9 @@ struct JSONScanner {
         }
     }
 
-    /// Moves over four digits, or two times four for a pair of surrogates; one alone is no text.
+    /// Parses four hex digits or a surrogate pair.
+    ///
+    /// A lone surrogate is invalid.
     private mutating func unicodeEscape() -> Unicode.Scalar? {
         guard let unit = self.hexadecimal() else { return nil }
         guard (0xD800..<0xDC00).contains(unit) else { return Unicode.Scalar(unit) }

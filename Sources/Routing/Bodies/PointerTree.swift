@@ -1,23 +1,25 @@
-/// JSON pointers (RFC 6901) as one tree, so that reading a document once finds what all of them point to.
+/// A trie of JSON pointers (RFC 6901), so that one pass over a document evaluates all of them.
 struct PointerTree: Sendable {
-    /// A place in a document that a pointer leads to, or leads through.
+    /// A document position that a pointer ends at or passes through.
     struct PointerNode: Sendable {
         /// The index of the parent node; the root's own index for the root.
         let parent: Int
         /// The pointer that ends here; -1 for none.
         fileprivate(set) var pointer = -1
-        /// Places in an object, by the names of its members.
+        /// Child node indices, by object key.
         fileprivate(set) var members = ByteTable([:])
-        /// Places in an array, by the indices of its elements.
+        /// Child node indices, by array index.
         fileprivate(set) var elements: [Int: Int] = [:]
     }
 
-    /// The nodes, each behind its parent; the first is the whole document.
+    /// The nodes, with parents before children.
+    ///
+    /// The first is the document root.
     let nodes: [PointerNode]
     /// The number of pointers, which are numbered from 0.
     let count: Int
 
-    /// A tree of pointers, each a list of unescaped tokens with the pointer's number; the numbers begin with 0.
+    /// Builds the tree from each pointer's unescaped tokens and its zero-based index.
     init(_ pointers: [[String]: Int]) {
         var nodes = [PointerNode(parent: 0)]
         var members: [[[UInt8]: Int]] = [[:]]
@@ -42,7 +44,7 @@ struct PointerTree: Sendable {
         self.count = pointers.count
     }
 
-    /// The index of an element where a token can be one.
+    /// Parses a token as an array index, if it is one.
     private static func index(_ token: String) -> Int? {
         let isIndex = token == "0" || (token.first != "0" && token.utf8.allSatisfy { (0x30...0x39).contains($0) })
         return isIndex ? Int(token) : nil

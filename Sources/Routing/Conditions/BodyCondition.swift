@@ -19,19 +19,19 @@ final class BodyCondition: Sendable {
     }
 
     private enum Place: Sendable {
-        /// A place in a JSON document, by its number in ``RequestPlaces``.
+        /// A JSON pointer, by its index in ``RequestPlaces``.
         case json(Int)
-        /// A field of a form, in the same way.
+        /// A form field, by its index in ``RequestPlaces``.
         case form(Int)
         case whole
     }
 
-    /// Bytes of a body that may match.
+    /// The maximum size of a matching body, in bytes.
     let limit: Int
     private let place: Place
     private let test: Test
 
-    /// Compiles a condition; `places` is given the parts of requests that it looks at.
+    /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ body: Route.Body, _ places: inout PlaceBook) throws {
@@ -52,13 +52,15 @@ final class BodyCondition: Sendable {
             }
     }
 
-    /// Whether the body matches; one that is missing, too long or of another format does not.
+    /// Evaluates the condition.
+    ///
+    /// A body that is missing, too long or in another format does not match.
     func verdict(_ request: RoutedRequest) -> Verdict {
         switch request.body {
         case .unusable:
             return .fails
         case .unread:
-            // Where the announced length is too large the body need not be read.
+            // Skip reading the body if Content-Length already exceeds the limit.
             if case .length(let length) = request.parser.request.framing, length > UInt64(self.limit) { return .fails }
             if case .form = self.place, !request.reading.isForm(request) { return .fails }
             return .unknown

@@ -1,6 +1,8 @@
 import Balancing
 
-/// An immutable map from byte strings to small numbers: a look-up hashes the bytes in place and makes no `String`.
+/// An immutable hash table from byte strings to integers.
+///
+/// Lookups hash in place without creating a `String`.
 struct ByteTable: Sendable {
     private struct Entry: Sendable {
         let hash: UInt64
@@ -14,7 +16,9 @@ struct ByteTable: Sendable {
     /// At most half full.
     private let slots: [Int32]
 
-    /// A table of these; of two with one key the first counts.
+    /// Builds a table.
+    ///
+    /// For duplicate keys, the first wins.
     init(_ values: some Collection<(key: [UInt8], value: Int)>) {
         guard !values.isEmpty else {
             self.entries = []
@@ -44,7 +48,6 @@ struct ByteTable: Sendable {
     }
 
     var isEmpty: Bool { self.entries.isEmpty }
-    /// Keys that have a value.
     var count: Int { self.entries.count }
 
     /// A key that is hashed once for several tables.
@@ -58,12 +61,12 @@ struct ByteTable: Sendable {
         }
     }
 
-    /// The value of a key; nil when there is none.
+    /// The value for a key, if any.
     func value(of key: UnsafeRawBufferPointer) -> Int? {
         self.entries.isEmpty ? nil : self.value(of: Key(key))
     }
 
-    /// The same for a key that is hashed already.
+    /// The value for a prehashed key, if any.
     func value(of key: Key) -> Int? {
         guard !self.entries.isEmpty else { return nil }
         let mask = self.slots.count - 1

@@ -12,6 +12,6 @@ package struct ClientCondition: Sendable {
         self.isNegated = client.isNegated
     }
 
-    /// Whether a client matches; nil stands for one of a Unix socket.
+    /// Whether a client address matches; nil means a Unix socket peer.
     package func matches(_ address: IPAddress?) -> Bool { self.addresses.contains(address) != self.isNegated }
 }

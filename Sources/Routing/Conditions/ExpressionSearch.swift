@@ -1,17 +1,16 @@
 import CPCRE2
 
-/// The search for an expression in a long value, within a bound on its whole cost.
+/// An unanchored regex search over a long value, with bounded total cost.
 ///
-/// PCRE2's match limit bounds the steps from one starting point in the value, and there are as many of those as bytes. A limit
-/// that bounds all of them together would be too low for expressions that match at one point after many steps. So the search
-/// tries windows of starting points, with few steps for each point of a wide window and many for each of a narrow one, and the
-/// processor time of all windows is bounded by the request's budget.
+/// PCRE2's match limit applies per starting offset, and every byte is one. A limit low enough to bound their sum would
+/// reject regexes that need many steps at a single offset. So the search tries windows of offsets: wide windows with
+/// few steps per offset, narrow ones with many. The request's budget bounds the total CPU time.
 struct ExpressionSearch {
-    /// The most steps of all starting points of a window together: some milliseconds.
+    /// The step limit for a whole window, which takes a few milliseconds.
     private static let windowSteps = 1 << 20
     /// The widest window, with which the search begins.
     static let windowMax = 4096
-    /// The steps for each starting point of the widest window.
+    /// The step limit per offset in the widest window.
     static let leastSteps = UInt32(windowSteps / windowMax)
 
     let code: OpaquePointer
@@ -20,7 +19,7 @@ struct ExpressionSearch {
     let data: OpaquePointer
     let subject: UnsafeBufferPointer<UInt8>
     let budget: ScanBudget
-    /// Whether the search ended before it had tried all.
+    /// Whether the search stopped before trying every offset.
     private(set) var isGivenUp = false
 
     init(
@@ -63,7 +62,7 @@ struct ExpressionSearch {
                     width = max(1, width / 16)
                 }
             case PCRE2_ERROR_BADUTFOFFSET:
-                // The expression asks for UTF-8, and the window began within a character.
+                // The regex is in UTF-8 mode and the window started inside a character.
                 start += 1
             default:
                 return false

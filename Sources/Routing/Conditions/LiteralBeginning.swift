@@ -1,12 +1,14 @@
-/// The bytes that every value begins with that an expression matches, where its text leaves no doubt about them.
+/// Extracts the literal prefix that every match of a regex must start with.
 ///
-/// Comparing them first spares most expressions of a long list.
+/// Comparing the prefix first skips most regexes in a long list.
 enum LiteralBeginning {
-    /// The bytes, perhaps none; `searches`: Whether the expression may match any part of a value.
+    /// Returns the prefix, which may be empty.
+    ///
+    /// `isUnanchored` means the regex may match anywhere in a value.
     static func bytes(of pattern: String, searches: Bool) -> [UInt8] {
         let pattern = Array(pattern.utf8)
         let isAnchored = pattern.first == UInt8(ascii: "^")
-        // Options such as (?i) count for what follows them, and those at the very beginning are no literal bytes.
+        // Options such as (?i) only affect what follows them, and a leading option ends the prefix.
         guard isAnchored || !searches, !pattern.contains(UInt8(ascii: "|")) else { return [] }
         var bytes: [UInt8] = []
         var place = isAnchored ? 1 : 0
@@ -16,7 +18,7 @@ enum LiteralBeginning {
                 place += 1
                 byte = pattern[place]
             } else if self.special.contains(byte) {
-                // The byte before may be repeated or be missing, also where a comment or \E comes between.
+                // A quantifier may apply to the previous byte, even across a comment or \E.
                 _ = bytes.popLast()
                 break
             }
@@ -26,10 +28,10 @@ enum LiteralBeginning {
         return bytes
     }
 
-    /// What has a meaning of its own outside of a class.
+    /// The characters that are special outside a character class.
     private static let special = Array("\\^$.[()?*+{".utf8)
 
-    /// Whether a backslash before the byte makes it mean itself.
+    /// Whether escaping the byte with a backslash makes it a literal.
     private static func isPunctuation(_ byte: UInt8) -> Bool {
         switch byte {
         case 0x21...0x2F, 0x3A...0x40, 0x5B...0x60, 0x7B...0x7E: true

@@ -1,20 +1,22 @@
 import ApusConfiguration
 
-/// A route's condition on a query parameter: one that occurs several times is compared occurrence by occurrence.
+/// A route condition on a query parameter.
+///
+/// A repeated parameter matches if any occurrence does.
 struct QueryCondition: Sendable {
     private enum Test: Sendable {
         case exact([[UInt8]])
         case prefix([[UInt8]])
-        /// `seesEscapes`: Whether the expression is also tried on the value as it was sent.
+        /// A regex, which with `matchesRawValue` is also tried on the undecoded value.
         case regex(RegularExpression, seesEscapes: Bool)
         case present(Bool)
     }
 
-    /// The parameters that have its name, by their numbers in ``RequestPlaces``.
+    /// The indices in ``RequestPlaces`` of the parameter name's spellings.
     private let places: [Int]
     private let test: Test
 
-    /// Compiles a condition; `places` is given the parts of requests that it looks at.
+    /// Compiles a condition and registers the attributes it reads.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ condition: Route.NamedValue, _ places: inout PlaceBook) throws {
@@ -29,8 +31,9 @@ struct QueryCondition: Sendable {
             }
     }
 
-    /// A text of the configuration as written and, where that differs, decoded: it may be written as people read it or as it
-    /// stands in a URL.
+    /// A configured string and, if different, its decoded form.
+    ///
+    /// The configuration may use either.
     private static func spellings(_ text: String) -> [[UInt8]] {
         let written = Array(text.utf8)
         let decoded = written.withUnsafeBytes { QueryText.withDecoded($0) { Array($0) } }

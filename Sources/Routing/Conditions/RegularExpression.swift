@@ -1,17 +1,17 @@
 import CPCRE2
 import Synchronization
 
-/// A PCRE2 expression that must match a whole value, or any part of it, compiled once and used by all event loops.
+/// A PCRE2 regex, anchored or unanchored, compiled once and shared by all event loops.
 ///
-/// PCRE2 rather than Swift's `Regex`: it works on bytes, is compiled to machine code where the system allows it, and its
-/// match limit bounds what a hostile value can cost.
+/// Unlike Swift's `Regex`, PCRE2 works on bytes, uses JIT where the system allows it, and has a match limit that bounds
+/// the cost of hostile input.
 package final class RegularExpression: @unchecked Sendable {
-    /// Steps of one match at most.
+    /// The step limit for one match.
     ///
-    /// PCRE2's default is 10 million, about 0.1 s: too long for an event loop.
+    /// PCRE2's default of 10 million takes about 0.1 s, too long for an event loop.
     private static let matchLimit: UInt32 = 50_000
     private static let givenUp = Atomic<Int>(0)
-    /// How many values were given up since the process began, since matching them was too costly.
+    /// The number of matches aborted as too expensive since the process started.
     package static var givenUpCount: Int { givenUp.load(ordering: .relaxed) }
 
     private let searches: Bool
@@ -21,23 +21,23 @@ package final class RegularExpression: @unchecked Sendable {
     private let code: OpaquePointer
     private let context: OpaquePointer
 
-    /// An expression that cannot be used.
+    /// A regex compilation error.
     package struct Failure: Error, CustomStringConvertible {
-        /// PCRE2's words and the offset in the pattern.
+        /// PCRE2's error message and the offset in the pattern.
         package let description: String
     }
 
     /// Compiles a pattern.
     ///
     /// - Parameters:
-    ///   - pattern: A PCRE2 expression.
-    ///   - searches: Whether it may match any part of a value; else it must match the whole.
-    /// - Throws: ``Failure`` for a pattern that PCRE2 refuses.
+    ///   - pattern: A PCRE2 pattern.
+    ///   - isUnanchored: Whether it may match any part of a value instead of the whole.
+    /// - Throws: ``Failure`` if the pattern is invalid.
     package init(_ pattern: String, searches: Bool = false) throws {
         var errorCode: CInt = 0
         var errorOffset = 0
         let whole = UInt32(PCRE2_ANCHORED) | UInt32(PCRE2_ENDANCHORED)
-        // Where the whole value has to match, a dot matches a line's end too: `/admin/.*` is meant for all below.
+        // In whole-value matches a dot also matches newlines, so that `/admin/.*` covers every path under it.
         let all = whole | UInt32(PCRE2_DOTALL)
         let options = UInt32(PCRE2_DOLLAR_ENDONLY) | (searches ? UInt32(PCRE2_USE_OFFSET_LIMIT) : all)
         var pattern = pattern
@@ -47,7 +47,7 @@ package final class RegularExpression: @unchecked Sendable {
         guard let compiled, let context = pcre2_match_context_create_8(nil) else {
             throw Failure(description: "\(Self.message(errorCode)) at offset \(errorOffset)")
         }
-        // Where memory may not be made executable this fails, and PCRE2 interprets the expression.
+        // This fails where executable memory is forbidden; PCRE2 then uses its interpreter.
         _ = pcre2_jit_compile_8(compiled, UInt32(PCRE2_JIT_COMPLETE))
         pcre2_set_match_limit_8(context, Self.matchLimit)
         pcre2_set_depth_limit_8(context, Self.matchLimit)
@@ -62,7 +62,7 @@ package final class RegularExpression: @unchecked Sendable {
         pcre2_match_context_free_8(self.context)
     }
 
-    /// What is wrong with a pattern; nil when it can be used.
+    /// Returns the compilation error for a pattern, or nil if it is valid.
     package static func validate(_ pattern: String) -> String? {
         do {
             _ = try RegularExpression(pattern)
@@ -72,11 +72,13 @@ package final class RegularExpression: @unchecked Sendable {
         }
     }
 
-    /// Whether `value` matches; nil, which is counted, where it would cost too much to tell.
+    /// Whether `value` matches.
+    ///
+    /// Returns nil and counts an aborted match if the cost limit is exceeded.
     package func matches(_ value: UnsafeRawBufferPointer, within budget: ScanBudget) -> Bool? {
         guard self.beginning.isPrefix(of: value) else { return false }
         let result = withUnsafePointer(to: UInt8(0)) { placeholder in
-            // PCRE2 wants a pointer for an empty subject too.
+            // PCRE2 needs a non-null pointer even for an empty subject.
             let start = value.baseAddress?.assumingMemoryBound(to: UInt8.self) ?? placeholder
             let subject = UnsafeBufferPointer(start: start, count: value.count)
             return self.searches ? self.finds(subject, budget) : self.matchesAll(subject, budget)
@@ -92,7 +94,7 @@ package final class RegularExpression: @unchecked Sendable {
         return switch Self.match(self.code, subject, from: 0, data, self.context) {
         case 0...: true
         case PCRE2_ERROR_NOMATCH: false
-        // Too costly, or no valid UTF-8 where the expression asks for that.
+        // A limit was exceeded, or the value is invalid UTF-8 in UTF-8 mode.
         default: nil
         }
     }
@@ -112,8 +114,9 @@ package final class RegularExpression: @unchecked Sendable {
         return search.isGivenUp && !isFound ? nil : isFound
     }
 
-    /// Where the whole match lies in a value, and then what each group matched, empty for one that took no part; nothing for a value
-    /// that does not match.
+    /// The ranges of the whole match and of each capture group; an empty array if there is no match.
+    ///
+    /// Unmatched groups get empty ranges.
     func groups(_ value: [UInt8]) -> [Range<Int>] {
         guard let data = pcre2_match_data_create_from_pattern_8(self.code, nil) else { return [] }
         defer { pcre2_match_data_free_8(data) }
@@ -123,13 +126,13 @@ package final class RegularExpression: @unchecked Sendable {
             else { return [] }
             return (0..<Int(pcre2_get_ovector_count_8(data))).map { group in
                 let (start, end) = (places[2 * group], places[2 * group + 1])
-                // Both are PCRE2_UNSET, which Swift reads as -1, for a group that took no part. One may end before it begins (\K).
+                // Unmatched groups are PCRE2_UNSET, which Swift reads as -1. With \K, the end may precede the start.
                 return start >= 0 && start <= end && end <= value.count ? start..<end : 0..<0
             }
         }
     }
 
-    /// One call of PCRE2; its result, which is negative where nothing matches.
+    /// Calls `pcre2_match` and returns its result, which is negative if nothing matches.
     static func match(
         _ code: OpaquePointer,
         _ subject: UnsafeBufferPointer<UInt8>,
@@ -139,7 +142,7 @@ package final class RegularExpression: @unchecked Sendable {
     ) -> CInt {
         let result = pcre2_match_8(code, subject.baseAddress, subject.count, start, 0, data, context)
         guard result == PCRE2_ERROR_JIT_STACKLIMIT else { return result }
-        // A long value: the interpreter keeps its stack on the heap.
+        // The JIT stack overflowed on a long value. Retry with the interpreter, which uses the heap.
         return pcre2_match_8(code, subject.baseAddress, subject.count, start, UInt32(PCRE2_NO_JIT), data, context)
     }
 
@@ -152,17 +155,17 @@ package final class RegularExpression: @unchecked Sendable {
 
 extension RegularExpression {
     private struct Known {
-        /// By the bytes of their patterns.
+        /// Compiled regexes, keyed by pattern.
         var expressions: [[UInt8]: RegularExpression] = [:]
-        /// At this number those are forgotten that nobody uses any more.
+        /// The cache size at which unused regexes are evicted.
         var countMax = 0
     }
 
     private static let known = Mutex(Known())
 
-    /// The expression that matches whole values by a pattern; the same object as long as somebody uses it.
+    /// Returns the cached whole-value regex for a pattern, compiling it if necessary.
     ///
-    /// A reload builds all routes anew, and compiling would take most of its time.
+    /// A reload rebuilds all routes, and recompiling would dominate its time.
     static func shared(_ pattern: String) throws -> RegularExpression {
         let key = Array(pattern.utf8)
         if let expression = self.known.withLock({ $0.expressions[key] }) { return expression }

@@ -1,19 +1,21 @@
 import Glibc
 
-/// The most processor time that may be spent on one request: for the routes of a listener, or for a check of its answer.
+/// The CPU time budget for matching one request against a listener's routes, or for checking its response.
 ///
-/// Each expression is bounded by itself; this bounds how many values times how many routes can cost, and how long a body keeps the
-/// event loop. Confined to one event loop.
+/// Each regex has its own limit. The budget bounds the total over all values and routes, and how long a body can block
+/// the event loop. Confined to one event loop.
 package final class ScanBudget {
-    /// The most processor time, in nanoseconds; a step that is under way then may go on for a few milliseconds.
-    static let timeMax: Int64 = 20_000_000
-    /// Steps between two readings of the clock, which cost a system call each: some ten microseconds.
-    private static let stepsPerLook = 16_384
-    /// The steps that a match of an expression counts as: it may take half a millisecond, though few do.
-    private static let stepsOfMatch = 2_048
-    /// The steps that each starting point of a short search counts as.
+    /// The CPU time limit in nanoseconds.
     ///
-    /// All short searches between two readings of the clock then take no longer than the widest window of a long one.
+    /// A step in progress may overrun it by a few milliseconds.
+    static let timeMax: Int64 = 20_000_000
+    /// The steps between clock checks (tens of microseconds), since each check is a system call.
+    private static let stepsPerLook = 16_384
+    /// The steps charged for one regex match, which in rare cases takes half a millisecond.
+    private static let stepsOfMatch = 2_048
+    /// The steps charged per starting offset of a short search.
+    ///
+    /// The short searches between two clock checks then take no longer than the widest window of a long search.
     private static let stepsOfStart = stepsPerLook / ExpressionSearch.windowMax
 
     private var steps = 0
@@ -21,18 +23,17 @@ package final class ScanBudget {
     private var usedBefore: Int64 = 0
     /// How often the clock was read, for tests.
     private(set) var lookCount = 0
-    /// Whether all was used up, so that nothing more is tried.
+    /// Whether the budget is used up, so that no further matching is attempted.
     private(set) var isSpent = false
-    /// Whether the head was too costly to look at, so that nobody can tell which route matches.
+    /// Whether matching the head was too expensive, leaving the route undetermined.
     var leavesHeadUnclear = false
 
-    /// Searches short values.
+    /// Reusable state for searching short values.
     private(set) lazy var shortSearch = ShortSearch()
 
-    /// A budget of which nothing is used.
     package init() {}
 
-    /// Begins anew for another request; `used`: What it has cost before, see ``used``.
+    /// Resets the budget for a request that has already consumed `used` nanoseconds.
     package func renew(used: Int64 = 0) {
         self.steps = 0
         self.begin = nil
@@ -41,30 +42,34 @@ package final class ScanBudget {
         self.leavesHeadUnclear = false
     }
 
-    /// Nanoseconds that the request has cost so far; nothing where that was too little to be measured.
+    /// The CPU nanoseconds used so far.
+    ///
+    /// Work before the first clock check is not measured.
     package var used: Int64 { self.usedBefore + (self.begin.map { Self.processorTime() - $0 } ?? 0) }
 
-    /// Whether one more expression may be tried.
+    /// Charges one regex match and returns whether it may run.
     func allowsMatch() -> Bool { self.allows(steps: Self.stepsOfMatch) }
 
-    /// Whether a short value may be searched for one more expression, which may match from so many starting points.
+    /// Charges a short search with `starts` starting offsets and returns whether it may run.
     func allowsSearch(from starts: Int) -> Bool {
         if self.begin == nil { self.look() }
         return self.allows(steps: starts * Self.stepsOfStart)
     }
 
-    /// Whether the request may cost so many steps more: bytes that are read, or values that are compared.
+    /// Charges `steps` (bytes read or values compared) and returns whether the work may proceed.
     func allows(steps: Int) -> Bool {
         self.steps += steps
         if self.steps >= Self.stepsPerLook {
             self.look()
-            // They are still to come.
+            // These steps have not run yet, so they count towards the next check.
             self.steps = steps
         }
         return !self.isSpent
     }
 
-    /// Reads the clock: for what is costly by itself.
+    /// Checks the clock immediately.
+    ///
+    /// Used around expensive operations.
     func look() {
         self.steps = 0
         self.lookCount += 1
@@ -72,7 +77,7 @@ package final class ScanBudget {
         if self.used > Self.timeMax { self.isSpent = true }
     }
 
-    /// Processor time of this thread, in nanoseconds, which does not depend on what else the machine does.
+    /// This thread's CPU time in nanoseconds, which is independent of machine load.
     private static func processorTime() -> Int64 {
         var time = timespec()
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)

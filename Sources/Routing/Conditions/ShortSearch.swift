@@ -1,8 +1,8 @@
 import CPCRE2
 
-/// Searches short values for expressions with so few steps that the clock need not be read for each expression.
+/// Searches short values with a step limit so low that no clock check is needed per regex.
 ///
-/// Its memory serves all expressions of an event loop, to which it is confined.
+/// Confined to one event loop, whose regexes all reuse its memory.
 final class ShortSearch {
     private let data: OpaquePointer?
     private let context: OpaquePointer?
@@ -20,7 +20,7 @@ final class ShortSearch {
         pcre2_match_context_free_8(self.context)
     }
 
-    /// Whether any part of a value matches; nil where that takes more steps to tell.
+    /// Whether any part of a value matches; nil if the step limit is exceeded.
     func finds(_ code: OpaquePointer, in subject: UnsafeBufferPointer<UInt8>) -> Bool? {
         guard self.data != nil, self.context != nil else { return nil }
         let result = pcre2_match_8(code, subject.baseAddress, subject.count, 0, 0, self.data, self.context)

@@ -1,32 +1,32 @@
 import Glibc
 import Synchronization
 
-/// The buckets of all rate limits of a node, for all its event loops: a table of fixed size, without locks.
+/// A fixed-size, lock-free table of the token buckets of all rate limits, shared by all event loops.
 ///
-/// A full bucket is the same as one that was never used, so an entry matters only until its bucket is full. A new key that finds
-/// no entry free takes that of the bucket which will be full first. So clients that exceed a limit stay known, however many
-/// others come, and the table forgets those that have taken the least.
+/// A full bucket is equivalent to an unused one, so a new key evicts the bucket that will be full soonest. Clients that
+/// exceed a limit therefore stay tracked however many others arrive.
 ///
-/// Two event loops may use one entry at the moment in which it gets another key: then a token is given away, or two buckets are
-/// begun for one key, of which one is soon forgotten.
+/// Races during eviction are benign: they give away one token, or create a duplicate bucket that is soon evicted.
 package final class BucketTable: Sendable {
-    /// Entries that a key may have: as many keys as a cache line holds.
+    /// The set associativity: the number of keys that fit in a cache line.
     private static let ways = 8
-    /// The longest time until a bucket is full that a member's report can lead to: a week, in nanoseconds.
+    /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.
     private static let horizon: UInt64 = 7 * 86_400 * 1_000_000_000
 
     private let sets: Int
-    /// Mixed into the choice of a key's entry: a client that knew it could choose keys that push another one out.
+    /// A secret mixed into the set index, so that clients cannot craft keys that evict others.
     private let salt: UInt64
-    /// By entry, the key of its bucket; 0 for a free entry.
+    /// Each entry's bucket key; 0 if the entry is free.
     private nonisolated(unsafe) let keys: UnsafeMutablePointer<Atomic<UInt64>>
-    /// By entry, when the bucket will be full.
+    /// The time at which each entry's bucket will be full.
     private nonisolated(unsafe) let fullAt: UnsafeMutablePointer<Atomic<UInt64>>
-    /// By entry, the nanoseconds that refilling takes for tokens which other nodes were not told of yet.
+    /// Each entry's consumption not yet reported to other nodes, as refill time in nanoseconds.
     private nonisolated(unsafe) let untold: UnsafeMutablePointer<Atomic<UInt64>>
     private let hasUntold = Atomic<Bool>(false)
 
-    /// A table for eight buckets in each of so many sets; 131,072 unless told otherwise, which take 3 MiB at most.
+    /// Creates a table of `sets` × 8 buckets.
+    ///
+    /// The default of 131,072 buckets uses at most 3 MiB.
     package init(sets: Int = 16_384, salt: UInt64 = 0) {
         self.sets = sets
         self.salt = salt
@@ -39,21 +39,23 @@ package final class BucketTable: Sendable {
         for column in [self.keys, self.fullAt, self.untold] { free(UnsafeMutableRawPointer(column)) }
     }
 
-    /// Memory that is all zeros: pages that nobody writes to take none, which is all of them in a node without rate limits.
+    /// Allocates zeroed memory.
+    ///
+    /// Untouched pages cost nothing, so a node without rate limits uses none.
     private static func zeros(_ count: Int) -> UnsafeMutablePointer<Atomic<UInt64>> {
         guard let memory = calloc(count, MemoryLayout<UInt64>.stride) else {
-            preconditionFailure("no memory for the buckets of rate limits")
+            preconditionFailure("cannot allocate the rate limit table")
         }
         return memory.bindMemory(to: Atomic<UInt64>.self, capacity: count)
     }
 
-    /// Takes a token out of a key's bucket.
+    /// Takes a token from a key's bucket.
     ///
     /// - Parameters:
-    ///   - bucket: The rule of the limit that the key belongs to.
-    ///   - key: A hash that differs from the keys of all other limits, but by chance.
-    ///   - now: The time, in nanoseconds of the monotonic clock.
-    /// - Returns: Nil when there was one, else nanoseconds until there is.
+    ///   - bucket: The rate and burst of the key's limit.
+    ///   - key: A hash that is distinct across limits, barring collisions.
+    ///   - now: The monotonic time in nanoseconds.
+    /// - Returns: Nil on success; otherwise the nanoseconds until the next token.
     func take(from bucket: TokenBucket, key: UInt64, now: UInt64) -> UInt64? {
         let entry = self.entry(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
@@ -79,7 +81,7 @@ package final class BucketTable: Sendable {
 
     // MARK: Other nodes
 
-    /// Another node has taken tokens whose refilling takes so many nanoseconds: they are missing here, too.
+    /// Deducts tokens consumed on another node, given as their refill time.
     package func charge(_ nanoseconds: UInt64, key: UInt64, now: UInt64) {
         let entry = self.entry(of: key, now: now)
         var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
@@ -96,15 +98,15 @@ package final class BucketTable: Sendable {
         }
     }
 
-    /// What was taken since the last call and is still missing, for the other nodes.
+    /// Collects unreported consumption that has not been refilled yet, for sending to other nodes.
     ///
     /// - Parameters:
-    ///   - count: The most buckets to return. Those come first of which the most was taken; the others follow when it is more.
-    ///   - now: The time.
-    /// - Returns: Keys with the nanoseconds that refilling takes for what was taken.
+    ///   - count: The maximum number of buckets. The most used are returned; the rest wait for a later call.
+    ///   - now: The current time.
+    /// - Returns: Each key with the refill time of its consumed tokens.
     package func takeUntold(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
         guard self.hasUntold.exchange(false, ordering: .relaxed) else { return [] }
-        // Sorted, the bucket of which the least was taken first.
+        // Sorted by ascending consumption.
         var chosen: [(entry: Int, taken: UInt64)] = []
         for entry in 0..<self.sets * Self.ways {
             let taken = (self.untold + entry).pointee.load(ordering: .relaxed)
@@ -128,7 +130,7 @@ package final class BucketTable: Sendable {
 
     // MARK: Entries
 
-    /// The entry of a key; a key without one gets one.
+    /// Finds or allocates the entry for a key.
     private func entry(of key: UInt64, now: UInt64) -> Int {
         let key = max(1, key)
         let first = Int(WeightedSplit.spread(key ^ self.salt) % UInt64(self.sets)) * Self.ways
@@ -143,7 +145,7 @@ package final class BucketTable: Sendable {
                 ordering: .relaxed
             )
             guard isMine else { continue }
-            // Mostly these are zero already; and other requests of the same key may have written here meanwhile.
+            // These are usually zero already, and concurrent requests with the same key may have written them.
             let (fullAt, untold) = (self.fullAt + taken, self.untold + taken)
             if fullAt.pointee.load(ordering: .relaxed) > now { fullAt.pointee.store(0, ordering: .relaxed) }
             if untold.pointee.load(ordering: .relaxed) > 0 { untold.pointee.store(0, ordering: .relaxed) }
@@ -151,7 +153,7 @@ package final class BucketTable: Sendable {
         }
     }
 
-    /// Of the entries that a key may have, the one whose bucket will be full first.
+    /// The entry in a set whose bucket will be full soonest.
     private func firstFull(from first: Int) -> Int {
         var (best, bestTime) = (first, UInt64.max)
         for entry in first..<first + Self.ways {

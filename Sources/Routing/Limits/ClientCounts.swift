@@ -1,20 +1,20 @@
 import Synchronization
 
-/// How many connections each client has at a time, at this node and at the others of its cluster, for all limits that count them.
+/// Cluster-wide concurrent connection counts per client, for all client limits.
 ///
-/// Only clients that have connections have an entry, so there are never more entries than connections.
+/// Only clients with open connections have an entry, so entries never outnumber connections.
 ///
-/// A node tells the others only of clients that have reached half of its even share of their limit, since telling of all would
-/// take too much traffic. With that it asks the others what those clients have there. A client that reaches its limit has more than
-/// half of a share at some node, so all nodes know its sum by then.
+/// To save traffic, a node reports only clients that have reached half of its even share of their limit, and requests
+/// the other nodes' counts for them. A client at its limit exceeds half a share on some node, so all nodes know its
+/// total by then.
 package final class ClientCounts: Sendable {
-    /// What a node tells others of a client.
+    /// One node's connection count for a client.
     package struct Report: Sendable, Equatable {
         /// The client's key, the same on all nodes.
         package var key: UInt64
-        /// Its connections at the node.
+        /// The client's connections on the reporting node.
         package var count: UInt32
-        /// Whether the others are asked for theirs.
+        /// Whether the other nodes should report their counts for this client.
         package var asks: Bool
 
         package init(key: UInt64, count: UInt32, asks: Bool) {
@@ -25,10 +25,12 @@ package final class ClientCounts: Sendable {
     }
 
     private static let shardBits: UInt64 = 6
-    /// Clients that are remembered of each other node, at most; a node tells of fewer.
+    /// The maximum number of clients stored per remote node.
+    ///
+    /// Nodes report fewer than this.
     private static let heardMax = 1 << 16
 
-    /// A part of all clients, with a lock of its own, so that event loops seldom wait for one another.
+    /// A separately locked subset of the clients, to reduce contention between event loops.
     private final class Shard: Sendable {
         let clients = Mutex(CountedClients())
     }
@@ -36,10 +38,9 @@ package final class ClientCounts: Sendable {
     private let shards = (0..<(1 << ClientCounts.shardBits)).map { _ in Shard() }
     /// How many nodes share the limits, this one included.
     private let nodes = Atomic(1)
-    /// By node, what it told of each client.
+    /// The latest report for each client, by node.
     private let heard = Mutex<[String: [UInt64: Report]]>([:])
 
-    /// No client has a connection.
     package init() {}
 
     private func shard(of key: UInt64) -> Shard { self.shards[Int(key >> (64 - Self.shardBits))] }
@@ -52,22 +53,24 @@ package final class ClientCounts: Sendable {
         return self.shard(of: key).clients.withLock { $0.enter(key, limit: limit, nodes: nodes) }
     }
 
-    /// A connection that was counted has ended.
+    /// Releases a counted connection.
     func leave(_ key: UInt64) { self.shard(of: key).clients.withLock { $0.leave(key) } }
 
     var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.count } } }
 
     // MARK: Other nodes
 
-    /// The number of nodes that share the limits, this one included, has changed.
+    /// Sets the number of nodes that share the limits, including this one.
     package func share(among nodes: Int) {
         guard self.nodes.exchange(nodes, ordering: .relaxed) != nodes else { return }
         for shard in self.shards { shard.clients.withLock { $0.review(nodes: nodes) } }
     }
 
-    /// What the other nodes are to know now; clients that it lacks have nothing here that matters to them.
+    /// The counts to send to other nodes.
     ///
-    /// `most`: The most clients to return; those with the fewest connections are left out.
+    /// Omitted clients are irrelevant to them.
+    ///
+    /// Returns up to `most` clients, preferring those with the most connections.
     package func reports(atMost most: Int) -> [Report] {
         let nodes = self.nodes.load(ordering: .relaxed)
         guard nodes > 1 else { return [] }
@@ -75,15 +78,17 @@ package final class ClientCounts: Sendable {
         for shard in self.shards { shard.clients.withLock { $0.report(&reports, nodes: nodes) } }
         guard reports.count > most else { return reports }
         reports.sort { $0.count > $1.count }
-        // In the order of before, in which most of them stay from one report to the next.
+        // Sort by key to keep the order mostly stable between reports.
         return reports.prefix(most).sorted { $0.key < $1.key }
     }
 
-    /// Another node has told of some clients: absolute numbers, 0 for those that matter no more.
+    /// Applies another node's absolute counts.
+    ///
+    /// A count of 0 removes the client.
     package func receive(_ reports: [Report], from node: String) {
         guard !reports.isEmpty else { return }
         self.heard.withLock { heard in
-            // Taken out, since it would be copied otherwise.
+            // Remove the value first to avoid copy-on-write.
             var known = heard.removeValue(forKey: node) ?? [:]
             for report in reports {
                 let (before, after) = (known[report.key], report.count > 0 ? report : nil)
@@ -95,7 +100,7 @@ package final class ClientCounts: Sendable {
         }
     }
 
-    /// Another node has ended, and its connections with it.
+    /// Removes the counts of a node that has left.
     package func forget(_ node: String) {
         self.heard.withLock { heard in
             for report in (heard.removeValue(forKey: node) ?? [:]).values {
@@ -110,7 +115,9 @@ package final class ClientCounts: Sendable {
     }
 }
 
-/// A connection that counts for its client until it is given back, once.
+/// A connection counted against its client's limit.
+///
+/// It must be released exactly once.
 package struct CountedConnection: Sendable {
     private let key: UInt64
     private let counts: ClientCounts

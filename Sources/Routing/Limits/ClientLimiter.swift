@@ -3,12 +3,12 @@ import Balancing
 package import Base
 import HTTPWire
 
-/// What becomes of somebody who comes to a limit.
+/// The result of checking a client against a limit.
 package enum LimitOutcome: Sendable {
     case free
-    /// It is let in, and counts until it leaves.
+    /// The client is admitted, and counts until the slot is released.
     case counted(CountedConnection)
-    /// It is turned away.
+    /// The client is rejected.
     case refused(AnswerReason)
 }
 
@@ -17,12 +17,15 @@ package final class ClientLimiter: Sendable {
     private let limit: Int
     let key: LimitKey
     private let exempt: AddressSet
-    /// Makes the limit's keys differ from those of others, and the same on all nodes, whatever the limit is: so a reload may change
-    /// it and the counts stay.
+    /// Separates this limit's keys from others.
+    ///
+    /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
     private let seed: UInt64
     private let counts: ClientCounts
 
-    /// `owner`: Names the listener or the route.
+    /// Creates a limiter.
+    ///
+    /// `owner` identifies the listener or route.
     init(_ limit: ClientLimit, owner: String, counts: ClientCounts) {
         self.limit = limit.connections
         self.key = LimitKey(limit.key)
@@ -31,12 +34,12 @@ package final class ClientLimiter: Sendable {
         self.counts = counts
     }
 
-    /// Lets in a request whose head was just parsed, or not.
+    /// Admits or rejects a request whose head was just parsed.
     package func enter(_ request: RequestView) -> LimitOutcome {
         self.key.value(of: request).map { self.enter($0, of: request.client.address) } ?? .free
     }
 
-    /// The same for a connection or a session, of which only the client's address is known.
+    /// Admits or rejects a TCP connection or UDP session by client address.
     func enter(_ address: IPAddress?) -> LimitOutcome {
         self.enter(self.key.value(of: address), of: address)
     }
@@ -54,7 +57,7 @@ package final class ArrivalLimits: Sendable {
     private let rate: RateLimiter?
     private let clients: ClientLimiter?
 
-    /// Nil where there are none, and for listeners of HTTP, whose limits are on requests.
+    /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
     package init?(_ listener: Listener, maker: RateLimiterMaker) {
         self.rate = maker.make(listener.rateLimit)
         self.clients = maker.make(listener.clientLimit)
@@ -62,7 +65,7 @@ package final class ArrivalLimits: Sendable {
         if isHTTP || self.rate == nil && self.clients == nil { return nil }
     }
 
-    /// Lets in a new connection or session, or not.
+    /// Admits or rejects a new TCP connection or UDP session.
     package func enter(_ address: IPAddress?, now: UInt64) -> LimitOutcome {
         if self.rate?.wait(for: address, now: now) != nil { return .refused(.rateLimited) }
         return self.clients?.enter(address) ?? .free

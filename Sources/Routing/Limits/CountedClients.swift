@@ -1,27 +1,27 @@
-/// The clients of one part of ``ClientCounts``.
+/// The clients in one shard of ``ClientCounts``.
 struct CountedClients: Sendable {
     private struct Client {
-        /// Its connections at this node.
+        /// The client's connections on this node.
         var own: UInt32 = 0
-        /// How many other nodes ask for that number.
+        /// The number of nodes that have requested `localCount`.
         var askers: UInt32 = 0
-        /// Its connections at other nodes, as they told.
+        /// The client's connections on other nodes, as last reported.
         var others = 0
-        /// The limit that its last connection was compared with.
+        /// The limit applied to the client's latest connection.
         var limit: UInt32 = 0
-        /// Whether its key is in ``CountedClients/told``.
+        /// Whether the client's key is in `reportedKeys`.
         var isTold = false
 
-        /// Whether there is nothing left to know.
+        /// Whether the entry holds no state and can be removed.
         var isGone: Bool { self.own == 0 && self.others == 0 && !self.isTold }
 
-        /// Whether it has half of this node's share of the limit, so that the others have to know.
+        /// Whether the client has reached half of this node's share of the limit.
         func isNotable(_ nodes: Int) -> Bool { nodes > 1 && Int(self.own) * 2 * nodes >= Int(self.limit) }
 
-        /// Whether others are told of it.
+        /// Whether the client must be reported to other nodes.
         func matters(_ nodes: Int) -> Bool { self.own > 0 && (self.askers > 0 || self.isNotable(nodes)) }
 
-        /// Counts a connection, unless there are as many as the limit.
+        /// Counts a connection unless the limit is reached.
         mutating func enter(limit: Int) -> Bool {
             guard Int(self.own) + self.others < limit else { return false }
             self.own += 1
@@ -29,7 +29,7 @@ struct CountedClients: Sendable {
             return true
         }
 
-        /// Whether others have to be told of it from now on.
+        /// Marks the client as reported and returns true if it newly needs reporting.
         mutating func becomesTold(_ nodes: Int) -> Bool {
             guard !self.isTold, self.matters(nodes) else { return false }
             self.isTold = true
@@ -37,16 +37,16 @@ struct CountedClients: Sendable {
         }
     }
 
-    /// A table that was this large gives its memory back when it is empty.
+    /// An empty table with a larger capacity than this frees its memory.
     private static let keptCapacity = 1_024
 
     private var clients: [UInt64: Client] = [:]
-    /// Keys of the clients that others are told of, and of some that they were told of before.
+    /// The keys of clients being reported, possibly including stale ones.
     private var told: [UInt64] = []
 
     var count: Int { self.clients.count }
 
-    /// Counts a connection, unless the client has reached the limit; `nodes`: How many share the limit.
+    /// Counts a connection unless the client has reached the limit, which `nodes` nodes share.
     mutating func enter(_ key: UInt64, limit: Int, nodes: Int) -> Bool {
         guard self.clients[key, default: Client()].enter(limit: limit) else { return false }
         if nodes > 1 { self.tellOfLater(key, nodes) }
@@ -55,7 +55,7 @@ struct CountedClients: Sendable {
 
     mutating func leave(_ key: UInt64) {
         guard let index = self.clients.index(forKey: key), self.clients.values[index].own > 0 else {
-            assertionFailure("a client has ended more connections than it had")
+            assertionFailure("client connection count underflow")
             return
         }
         self.clients.values[index].own -= 1
@@ -75,12 +75,12 @@ struct CountedClients: Sendable {
 
     // MARK: Other nodes
 
-    /// Finds those that others have to be told of since the number of nodes is another.
+    /// Finds the clients that need reporting after the node count changes.
     mutating func review(nodes: Int) {
         for key in Array(self.clients.keys) { self.tellOfLater(key, nodes) }
     }
 
-    /// Appends what others are told, and forgets those that matter no more.
+    /// Appends the current reports and drops clients that no longer need one.
     mutating func report(_ reports: inout [ClientCounts.Report], nodes: Int) {
         guard !self.told.isEmpty else { return }
         let keys = self.told
@@ -98,7 +98,7 @@ struct CountedClients: Sendable {
         }
     }
 
-    /// Another node tells something else of a client than before; nil stands for nothing.
+    /// Replaces another node's report for a client; nil means no report.
     mutating func replace(_ old: ClientCounts.Report?, by new: ClientCounts.Report?, of key: UInt64, nodes: Int) {
         var client = self.clients[key] ?? Client()
         client.others += Int(new?.count ?? 0) - Int(old?.count ?? 0)

@@ -3,30 +3,32 @@ import Balancing
 package import Base
 import HTTPWire
 
-/// The part of a request by which a limit tells requests apart, such as the client's address.
+/// The request attribute by which a limit groups requests, such as the client address.
 package struct LimitKey: Sendable {
     private let source: HashSource
 
-    /// What a configuration names; nil where all requests count together.
+    /// Compiles a configured key.
+    ///
+    /// With nil, all requests count together.
     package init(_ key: Pool.HashKey?) {
         self.source = key.map { HashSource($0) } ?? .none
     }
 
-    /// The key of a request; nil for one that the limit does not count, since the text of its key is empty.
+    /// The request's key; nil if its template expands to an empty string, which exempts the request.
     package func value(of request: RequestView) -> UInt64? {
         if case .path = self.source { return RequestPath.withCompared(request.path) { XXH64.hash($0) } }
         var request = request
         request.client.address = request.client.address?.subscriber
         if case .template(let template) = self.source {
             if let key = template.key(request, comparesPath: true) { return key }
-            // Nobody may leave a limit by a request that costs too much to look up.
+            // A request must not escape the limit by making the map lookup too expensive.
             guard request.maps?.budget.leavesHeadUnclear == true else { return nil }
             return HashSource.clientKey(request.client.address)
         }
         return self.source.key(request)
     }
 
-    /// The key of a connection or a session, of which only the client's address is known.
+    /// The key of a TCP connection or UDP session, from its client address.
     func value(of address: IPAddress?) -> UInt64 {
         if case .none = self.source { return 0 }
         return HashSource.clientKey(address?.subscriber)
@@ -39,7 +41,7 @@ extension IPAddress {
 }
 
 extension RequestPath {
-    /// Calls a closure with a path as routes compare it, so that other spellings of it are the same.
+    /// Calls `body` with the normalized path, so that all spellings of a path are equal.
     static func withCompared<Result>(
         _ path: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result

@@ -2,14 +2,14 @@ package import HTTPWire
 
 /// A limit that the requests of a listener or a route have to pass.
 package enum RequestLimit: Sendable {
-    /// `rate_limit`.
+    /// A `rate_limit`.
     case rate(RateLimiter)
-    /// `client_limit`.
+    /// A `client_limit`.
     case clients(ClientLimiter)
-    /// A rule of `ban`.
+    /// A `ban` rule.
     case ban(CountingRule)
 
-    /// Whether the limit's key for a request needs fields of these names, which the proof of who the client is may bring yet.
+    /// Whether the limit's key depends on these identity headers, which authentication has yet to set.
     package func needs(_ names: FieldNames, of request: RequestView) -> Bool {
         let key =
             switch self {

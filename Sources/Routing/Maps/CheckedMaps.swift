@@ -2,16 +2,16 @@ import ApusConfiguration
 import Base
 import Synchronization
 
-/// A file of a map, and how its keys are compared.
+/// A map file's path and key matching mode.
 struct MapFile: Equatable {
     let path: String
     let kind: ValueMap.Kind
     let ignoresCase: Bool
 }
 
-/// Files of maps that were read to check a configuration, until it is used: reading a large one takes seconds.
+/// Caches map files between validating and applying a configuration, because large ones take seconds to load.
 package final class CheckedMaps: Sendable {
-    /// Those of the process.
+    /// The process-wide cache.
     package static let shared = CheckedMaps()
 
     private struct Entry {
@@ -23,7 +23,7 @@ package final class CheckedMaps: Sendable {
     private let entries = Mutex<[Entry]>([])
 
     func keep(_ index: MapIndex, of file: MapFile, _ stamp: FileStamp) {
-        // A file that is still being written may change without another stamp.
+        // A file that is still being written may change without its stamp changing.
         guard !stamp.isFresh else { return }
         self.entries.withLock { entries in
             entries.removeAll { $0.file == file }
@@ -31,12 +31,12 @@ package final class CheckedMaps: Sendable {
         }
     }
 
-    /// What was read of a file, which has not changed since; nil where there is nothing.
+    /// The cached index of a file; nil if there is none or the file has changed.
     func index(of file: MapFile) -> MapIndex? {
         let entry = self.entries.withLock { entries in entries.first { $0.file == file } }
         return entry.flatMap { $0.stamp == FileStamp(path: file.path) ? $0.index : nil }
     }
 
-    /// Frees all: the configuration is in use now, or was refused.
+    /// Clears the cache once the configuration has been applied or rejected.
     package func forget() { self.entries.withLock { $0 = [] } }
 }

@@ -2,35 +2,38 @@ import ApusConfiguration
 import Base
 import HTTPWire
 
-/// The entries of one table of a map, in the form that keys are looked up in.
+/// The lookup structure for one table of a map.
 ///
-/// However many entries there are, a look-up costs one hash, or one for each length of prefixes or networks; only expressions are
-/// tried one by one.
+/// A lookup costs one hash, or one per distinct prefix length, regardless of the entry count. Only regexes are tried
+/// sequentially.
 struct MapIndex: Sendable {
     private enum Form: Sendable {
         case exact(ByteTable)
         case hosts(exact: ByteTable, wildcards: ByteTable)
         case networks(NetworkTable)
-        /// The lengths that prefixes have, the longest first.
+        /// A prefix table with its distinct key lengths, longest first.
         case prefixes(ByteTable, lengths: [Int])
         case expressions([(expression: RegularExpression, value: Int)])
     }
 
-    /// What a table has for a key.
     enum Finding {
         case none
-        /// A value, and what the expression's groups matched of the key where there is one.
+        /// A value and, for a regex entry, its capture ranges in the key.
         case value(MapValue, groups: [Range<Int>])
-        /// It would cost too much to tell.
+        /// The lookup exceeded the budget.
         case unclear
     }
 
     private let form: Form
-    /// Each different value once, since a long table mostly has few.
+    /// The deduplicated values.
+    ///
+    /// Large tables usually have few distinct ones.
     private let values: [MapValue]
     private let ignoresCase: Bool
 
-    /// The entries in their order; of two with one key the first counts.
+    /// Indexes the entries.
+    ///
+    /// For duplicate keys, the first wins.
     init(_ entries: [MapEntry], _ kind: ValueMap.Kind, ignoresCase: Bool) throws(MapFault) {
         var numbers: [ValueText: Int] = [:]
         var values: [MapValue] = []
@@ -53,7 +56,7 @@ struct MapIndex: Sendable {
         case .hosts:
             for entry in entries { try Self.checkHost(entry) }
             let dot = UInt8(ascii: ".")
-            // `.example.com` stands for the name and all below it.
+            // `.example.com` matches the domain and all its subdomains.
             let names = entries.lazy.filter { $0.key.first != UInt8(ascii: "*") }
             let wildcards = entries.lazy.filter { $0.key.first == UInt8(ascii: "*") || $0.key.first == dot }
             self.form = .hosts(
@@ -78,7 +81,7 @@ struct MapIndex: Sendable {
         do {
             return try RegularExpression(String(decoding: entry.key, as: UTF8.self), searches: true)
         } catch {
-            throw MapFault("is no regular expression (PCRE2): \(error); correct it", in: entry)
+            throw MapFault("is not a valid regex (PCRE2): \(error); correct it", in: entry)
         }
     }
 
@@ -86,7 +89,7 @@ struct MapIndex: Sendable {
         let name = entry.key.first == UInt8(ascii: "*") ? entry.key.dropFirst() : entry.key
         let isDotted = name.startIndex == entry.key.startIndex || name.first == UInt8(ascii: ".")
         guard isDotted, !name.contains(where: { $0 == UInt8(ascii: "*") || $0 == UInt8(ascii: "/") }) else {
-            throw MapFault("is no host; write a name such as shop.example.com or *.example.com", in: entry)
+            throw MapFault("is not a valid host; use a name such as shop.example.com or *.example.com", in: entry)
         }
     }
 
@@ -122,7 +125,7 @@ struct MapIndex: Sendable {
 
     private static func host(_ name: UnsafeRawBufferPointer, _ exact: ByteTable, _ wildcards: ByteTable) -> Int? {
         let dot = UInt8(ascii: ".")
-        // `example.com.` is the same name, absolute.
+        // Strip the trailing dot of a fully qualified name.
         let name = name.last == dot ? UnsafeRawBufferPointer(rebasing: name.dropLast()) : name
         if let value = exact.value(of: name) { return value }
         guard !wildcards.isEmpty else { return nil }
@@ -147,20 +150,22 @@ struct MapIndex: Sendable {
     }
 }
 
-/// The text of a value, which is hashed as a whole; an array hashes each byte by itself.
+/// Bytes that are hashed in one call; an array would hash each byte separately.
 private struct ValueText: Hashable {
     let bytes: ArraySlice<UInt8>
 
     func hash(into hasher: inout Hasher) { self.bytes.withUnsafeBytes { hasher.combine(bytes: $0) } }
 }
 
-/// Values by network; of those that have an address, the smallest counts.
+/// Maps IP networks to values by longest-prefix match.
 struct NetworkTable: Sendable {
     private var values: [IPNetwork: Int] = [:]
-    /// How many bits the networks compare, counted in the IPv6 form, the most first.
+    /// The distinct prefix lengths in IPv6 form, longest first.
     private var prefixes: [Int] = []
 
-    /// Adds an entry; of two with one network the first counts.
+    /// Adds an entry.
+    ///
+    /// For duplicate networks, the first wins.
     mutating func add(_ entry: MapEntry, value: Int) throws(MapFault) {
         let slash = entry.key.firstIndex(of: UInt8(ascii: "/")) ?? entry.key.endIndex
         let address = entry.key[..<slash].withUnsafeBytes { IPAddress(text: $0) }
@@ -168,18 +173,20 @@ struct NetworkTable: Sendable {
         let bits = address?.isIPv4 == true ? 32 : 128
         let prefix = slash == entry.key.endIndex ? bits : Int(String(decoding: digits, as: UTF8.self))
         guard let address, let prefix, (0...bits).contains(prefix) else {
-            throw MapFault("is no network; write one such as 10.0.0.0/8 or 2001:db8::/32, or an address", in: entry)
+            throw MapFault("is not a valid network; use an IP address or a CIDR such as 10.0.0.0/8", in: entry)
         }
         let network = IPNetwork(address, prefix: prefix)
         if self.values[network] == nil { self.values[network] = value }
     }
 
-    /// Called when all are there.
+    /// Prepares for lookups.
+    ///
+    /// Call after adding all entries.
     mutating func finish() { self.prefixes = Set(self.values.keys.map(\.prefix)).sorted(by: >) }
 
-    /// The value of an address; nil where no network has it.
+    /// The value of the most specific network that contains the address, if any.
     func value(of address: IPAddress) -> Int? {
-        // An IPv4 address lies in no network of IPv6.
+        // IPv6 networks never contain an IPv4 address.
         let first = address.isIPv4 ? 96 : 0
         for prefix in self.prefixes where prefix >= first {
             if let value = self.values[IPNetwork(address, prefix: prefix - first)] { return value }
@@ -189,12 +196,12 @@ struct NetworkTable: Sendable {
 }
 
 extension UInt8 {
-    /// The small letter of an ASCII capital; anything else as it is.
+    /// The ASCII lowercase form of the byte.
     var lowercase: UInt8 { (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(self) ? self | 0x20 : self }
 }
 
 extension UnsafeRawBufferPointer {
-    /// Calls a closure with the text in small letters.
+    /// Calls `body` with a lowercased copy.
     fileprivate func withLowercase<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         withUnsafeTemporaryAllocation(byteCount: self.count, alignment: 1) { small in
             for index in self.indices { small[index] = self[index].lowercase }

@@ -2,9 +2,9 @@ package import ApusConfiguration
 import Base
 import Synchronization
 
-/// A table of a map: entries of the configuration, or those of a file, which may be read again at any time.
+/// One table of a map, defined inline or in a file that can be reloaded at any time.
 package final class MapTable: Sendable {
-    /// The most bytes of a file: some million entries.
+    /// The maximum file size, enough for a few million entries.
     static let sizeMax = 64 << 20
 
     private let kind: ValueMap.Kind
@@ -12,12 +12,12 @@ package final class MapTable: Sendable {
     private let index: Mutex<MapIndex>
     /// How often the entries were replaced.
     private let changes = Atomic<Int>(0)
-    /// The file; nil for entries of the configuration.
+    /// The file path; nil for inline entries.
     package let path: String?
 
-    /// Makes the table; blocks where it is in a file.
+    /// Builds the table, blocking if it reads a file.
     ///
-    /// - Throws: ``MapFault`` for entries that cannot be used.
+    /// - Throws: ``MapFault`` for invalid entries.
     package init(_ table: ValueMap.Table, ignoresCase: Bool) throws(MapFault) {
         self.kind = table.kind
         self.ignoresCase = ignoresCase
@@ -34,15 +34,15 @@ package final class MapTable: Sendable {
         }
     }
 
-    /// Whether a search tries expressions one by one.
+    /// Whether lookups try regexes sequentially.
     var isCostly: Bool { self.kind == .regex }
-    /// Another number whenever the entries may be others.
+    /// A counter that changes whenever the entries may have changed.
     var version: Int { self.changes.load(ordering: .acquiring) }
 
-    /// The entries that were read last.
+    /// The most recently loaded entries.
     var present: MapIndex { self.index.withLock { $0 } }
 
-    /// Reads the file again; throws and changes nothing when it cannot be used.
+    /// Reloads the file, keeping the old entries if it throws.
     ///
     /// Blocks.
     package func load() throws(MapFault) {
@@ -52,9 +52,9 @@ package final class MapTable: Sendable {
         self.changes.add(1, ordering: .releasing)
     }
 
-    /// What is wrong with a file that a configuration names for a map; empty when it can be used.
+    /// Validates a map file and returns its problems, if any.
     ///
-    /// What was read is kept for the table that will be made of it, until ``CheckedMaps/forget()``.
+    /// The parsed file stays in ``CheckedMaps`` for building the table.
     package static func problems(of path: String, _ kind: ValueMap.Kind, ignoresCase: Bool) -> [FileProblem] {
         let file = MapFile(path: path, kind: kind, ignoresCase: ignoresCase)
         do throws(MapFault) {
@@ -91,11 +91,11 @@ package final class MapTable: Sendable {
     }
 }
 
-/// Lines of a file as HAProxy has them: a key, white space, and the value up to the line's end.
+/// Parses HAProxy-style map files: a key, whitespace, and a value that runs to the end of the line.
 enum MapLines {
     /// The entries of a file; empty lines and those that begin with `#` are left out.
     static func entries(of bytes: [UInt8]) throws(MapFault) -> [MapEntry] {
-        // What some editors write before UTF-8.
+        // Skip the UTF-8 byte order mark that some editors add.
         var start = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
         var entries: [MapEntry] = []
         var number = 0
@@ -107,7 +107,7 @@ enum MapLines {
             guard let first = line.first, first != UInt8(ascii: "#") else { continue }
             let gap = line.firstIndex { self.isSpace($0) } ?? line.endIndex
             let entry = MapEntry(key: line[..<gap], value: line[gap...].drop { self.isSpace($0) }, line: number)
-            if entry.value.isEmpty { throw MapFault("has no value; write it behind the key", in: entry) }
+            if entry.value.isEmpty { throw MapFault("has no value; add one after the key", in: entry) }
             try self.check(entry)
             entries.append(entry)
         }
@@ -121,7 +121,7 @@ enum MapLines {
         guard entry.value.contains(UInt8(ascii: "$")) else { return }
         let template = Template(String(decoding: entry.value, as: UTF8.self))
         if let map = template.maps.first {
-            throw MapFault("names the map \(map); only values in the configuration can", in: entry)
+            throw MapFault("references the map \(map); only inline values may reference maps", in: entry)
         }
     }
 

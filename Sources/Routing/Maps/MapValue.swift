@@ -2,7 +2,7 @@ import ApusConfiguration
 
 enum MapValue: Sendable {
     case text([UInt8])
-    /// A text with values of the request.
+    /// A template with request variables.
     case template(CompiledTemplate)
 
     init(_ text: some Sequence<UInt8>) {
@@ -20,17 +20,17 @@ enum MapValue: Sendable {
 struct MapEntry {
     let key: ArraySlice<UInt8>
     let value: ArraySlice<UInt8>
-    /// Its line in its file; nil for one of the configuration.
+    /// The line number in the file; nil for an inline entry.
     let line: Int?
 }
 
-/// Why a map cannot be used, and what to do about it.
+/// An error in a map, with a suggested fix.
 package struct MapFault: Error, CustomStringConvertible {
     package let description: String
 
     init(_ description: String) { self.description = description }
 
-    /// What is wrong with a key.
+    /// Creates an error about one entry.
     init(_ problem: String, in entry: MapEntry) {
         var shown = String(decoding: entry.key.prefix(64), as: UTF8.self)
         if entry.key.count > 64 { shown += "..." }

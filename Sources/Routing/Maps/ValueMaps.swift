@@ -1,15 +1,15 @@
 package import ApusConfiguration
 
-/// A map with its tables, compiled so that requests can be looked up in it.
+/// A map and its tables, compiled for request lookups.
 package struct CompiledMap: Sendable {
     let name: String
     private let key: CompiledTemplate
     private let tables: [MapTable]
     fileprivate let fallback: MapValue
 
-    /// A map with the tables of its configuration, in their order.
+    /// Creates a map from its tables, in configuration order.
     package init?(_ map: ValueMap, tables: [MapTable]) {
-        // A checked configuration has no key without a value.
+        // Validation guarantees that the key contains a variable.
         guard let key = CompiledTemplate(map.key, for: .text) else { return nil }
         self.name = map.name
         self.key = key
@@ -19,13 +19,13 @@ package struct CompiledMap: Sendable {
 
     fileprivate struct Found {
         let value: MapValue
-        /// Where the groups of the expression matched in the key, where there is one.
+        /// The capture ranges in the key, for a regex entry.
         var groups: [Range<Int>] = []
     }
 
-    /// Whether a search is worth to be remembered.
+    /// Whether lookups are expensive enough to cache.
     fileprivate var isCostly: Bool { self.tables.contains(where: \.isCostly) }
-    /// Another number whenever a search may find something else than before.
+    /// A counter that changes whenever lookup results may have changed.
     fileprivate var version: Int { self.tables.reduce(0) { $0 + $1.version } }
 
     fileprivate func key(of values: TemplateValues) -> [UInt8] {
@@ -34,11 +34,11 @@ package struct CompiledMap: Sendable {
         return key
     }
 
-    /// What the groups of an expression matched in the key of a request; nil for none.
+    /// The regex captures in the request's key, if any.
     fileprivate func groups(of found: Found, in key: [UInt8], _ values: TemplateValues) -> MatchedGroups? {
         guard !found.groups.isEmpty else { return nil }
         var text = self.key.compared(values.forKey)
-        // Another map that the key names gives its default once the request has cost too much.
+        // The key can differ on re-expansion: a nested map yields its default once the budget is exhausted.
         if text.bytes != key {
             text = ComparedText()
             text.append(text: key)
@@ -46,7 +46,7 @@ package struct CompiledMap: Sendable {
         return MatchedGroups(found.groups, in: text)
     }
 
-    /// What the map has for a key; nil where it would cost too much to tell.
+    /// Looks up a key; nil if the budget is exceeded.
     fileprivate func find(_ key: [UInt8], _ budget: ScanBudget) -> Found? {
         key.withUnsafeBytes { key in
             for table in self.tables {
@@ -64,7 +64,7 @@ package struct CompiledMap: Sendable {
 package final class ValueMaps: Sendable {
     private let maps: [String: CompiledMap]
 
-    /// Nil without any.
+    /// Returns nil if there are no maps.
     package init?(_ maps: [CompiledMap]) {
         guard !maps.isEmpty else { return nil }
         self.maps = Dictionary(maps.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
@@ -73,9 +73,7 @@ package final class ValueMaps: Sendable {
     fileprivate subscript(name: String) -> CompiledMap? { self.maps[name] }
 }
 
-/// The maps as requests of one event loop are looked up in them.
-///
-/// Confined to its event loop.
+/// Evaluates maps for the requests of one event loop, to which it is confined.
 package final class LoopMaps {
     private struct Search {
         let key: [UInt8]
@@ -84,18 +82,22 @@ package final class LoopMaps {
     }
 
     private let maps: ValueMaps
-    /// What the present request may cost, the search for its route included.
+    /// The current request's budget, shared with route matching.
     package let budget: ScanBudget
-    /// By name, of maps with expressions: routes, texts and limits ask for the same key several times in one request.
+    /// The last lookup in each regex map, by name.
+    ///
+    /// Routes, templates and limits often repeat a lookup within one request.
     private var searches: [String: Search] = [:]
 
-    /// `budget`: The event loop's.
+    /// Creates an evaluator that uses the event loop's `budget`.
     package init(_ maps: ValueMaps, budget: ScanBudget) {
         self.maps = maps
         self.budget = budget
     }
 
-    /// Writes what a map has for a request; false where that is an empty text.
+    /// Appends a map's value for a request.
+    ///
+    /// Returns false if the value is empty.
     func write(_ name: String, _ values: TemplateValues, for place: TemplatePlace, to output: inout [UInt8]) -> Bool {
         guard let map = self.maps[name] else { return false }
         let count = output.count
@@ -109,7 +111,9 @@ package final class LoopMaps {
         return output.count > count
     }
 
-    /// What a map has for a key; the default where it would cost too much to tell, which the budget then knows.
+    /// Looks up a key.
+    ///
+    /// If the budget is exceeded, records that in the budget and returns the default.
     private func find(in map: CompiledMap, _ key: [UInt8]) -> CompiledMap.Found {
         let version = map.isCostly ? map.version : nil
         if let version, let last = self.searches[map.name], last.version == version, last.key == key {

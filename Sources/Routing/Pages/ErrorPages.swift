@@ -1,13 +1,13 @@
 package import ApusConfiguration
 import HTTPWire
 
-/// The error pages that operators have configured in the place of the usual texts.
+/// The custom error pages that replace the default ones.
 package struct ErrorPages: Sendable {
     private let pages: [(statuses: ClosedRange<Int>, text: PageText)]
-    /// Values of a request that any of the pages names.
+    /// The request variables used by any of the pages.
     package let values: [Template.Value]
 
-    /// Reads the pages; nil without any.
+    /// Loads the pages; nil if there are none.
     init?(_ pages: [Answers.ErrorPage], shelf: PageShelf) throws(PageFault) {
         guard !pages.isEmpty else { return nil }
         var texts: [(statuses: ClosedRange<Int>, text: PageText)] = []
@@ -18,7 +18,7 @@ package struct ErrorPages: Sendable {
         }
     }
 
-    /// The pages for a status, in their order; for each format the first.
+    /// The first page of each format for a status, in configuration order.
     package func texts(for status: Int) -> [PageText] {
         var found: [PageText] = []
         for page in self.pages where page.statuses.contains(status) {

@@ -3,11 +3,11 @@ import Base
 import HTTPWire
 import Synchronization
 
-/// Reads the files of error pages, and keeps each for all routes that use it.
+/// Loads error page files and shares them between routes.
 ///
-/// Blocks, so never on an event loop.
+/// Blocks, so it must not be used on an event loop.
 package final class PageShelf: Sendable {
-    /// The most bytes of a page: enough for embedded pictures.
+    /// The maximum page size, enough for embedded images.
     static let sizeMax = 1 << 20
 
     private let pages = Mutex<[String: PageText]>([:])
@@ -30,7 +30,7 @@ package final class PageShelf: Sendable {
         }
         guard bytes.count <= self.sizeMax else { throw PageFault("\(path): is larger than 1 MiB; make it smaller") }
         guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw PageFault("\(path): is no UTF-8; save it as that")
+            throw PageFault("\(path): is not valid UTF-8; save it as UTF-8")
         }
         switch format {
         case .html: return PageText(text, format: .html)
@@ -40,19 +40,19 @@ package final class PageShelf: Sendable {
         }
     }
 
-    /// The page in a file of HAProxy's, which begins with the answer's head.
+    /// Parses an HAProxy error file, which holds a complete HTTP response.
     private static func wholeAnswer(_ text: String, _ path: String) throws(PageFault) -> PageText {
         let gap = text.firstRange(of: "\r\n\r\n") ?? text.firstRange(of: "\n\n")
         guard text.hasPrefix("HTTP/"), let gap else {
             throw PageFault(
-                "\(path): has no head of an answer, from HTTP/ to an empty line; rename what is a page to .html"
+                "\(path): is not a raw HTTP response (status line, headers, empty line); use .html for a page"
             )
         }
         let lines = text[..<gap.lowerBound].split(whereSeparator: \.isNewline)
         let field = lines.first { $0.lowercased().hasPrefix("content-type:") }
         let type = field.map { $0.dropFirst("content-type:".count).drop { $0 == " " } }.map(String.init) ?? "text/html"
         guard type.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
-            throw PageFault("\(path): its Content-Type has characters that are not ASCII; remove them")
+            throw PageFault("\(path): Content-Type contains non-ASCII characters; remove them")
         }
         let format: AnswerFormat =
             switch TemplatePlace(contentType: type) {
@@ -64,14 +64,13 @@ package final class PageShelf: Sendable {
     }
 }
 
-/// Why a page's file cannot be used, and what to do about it.
+/// A problem with an error page file, with a suggested fix.
 package struct PageFault: Error, CustomStringConvertible {
     package let description: String
 
-    /// A page that cannot be used for this reason.
     init(_ description: String) { self.description = description }
 
-    /// What is wrong with a file that a configuration names as a page; empty when it can be used.
+    /// Validates an error page file and returns its problems, if any.
     package static func problems(ofPage path: String) -> [FileProblem] {
         let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         do throws(PageFault) {

@@ -1,15 +1,15 @@
 package import ApusConfiguration
 package import HTTPWire
 
-/// An operator's text for error answers, with placeholders for facts of the answer and values of the request.
+/// A custom error page with placeholders for error details and request variables.
 package final class PageText: Sendable {
-    /// Names that a page may use besides those for the texts of routes.
+    /// The variables available in error pages, in addition to those of route templates.
     enum Fact: String, CaseIterable {
         case status
         case phrase
-        /// Why the node answers, as the access log has it.
+        /// The reason for the local response, as in the access log.
         case reason
-        /// The time as RFC 3339 has it.
+        /// The time in RFC 3339 format.
         case time
     }
 
@@ -23,20 +23,22 @@ package final class PageText: Sendable {
     package let contentType: String
     private let parts: [Part]
 
-    /// A text; `contentType`: nil for the usual one of its format.
+    /// Parses a template.
+    ///
+    /// A nil `contentType` uses the format's default.
     init(_ text: String, format: AnswerFormat, contentType: String? = nil) {
         self.format = format
         self.contentType = contentType ?? "\(format.contentType)"
         self.parts = Self.parts(of: text)
     }
 
-    /// Values of the request that the text names.
+    /// The request variables that the template uses.
     package var values: [Template.Value] {
         self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
     }
 
     private static func parts(of text: String) -> [Part] {
-        // Unknown names stay as they are, since scripts have a `${…}` of their own.
+        // Leave unknown names alone, because JavaScript also uses `${…}`.
         Template(text).parts.flatMap { part -> [Part] in
             switch part {
             case .text(let text): self.facts(in: text)
@@ -65,7 +67,7 @@ package final class PageText: Sendable {
         return parts + [.text(literal + rest.utf8)]
     }
 
-    /// The text for an answer; what comes of a request is escaped for the format.
+    /// Renders the page, escaping request values for its format.
     package func body(_ facts: ErrorFacts, _ values: [NotedValue]) -> [UInt8] {
         let place: TemplatePlace =
             switch self.format {
@@ -90,14 +92,14 @@ package final class PageText: Sendable {
     }
 }
 
-/// Facts of an error answer that a page may name.
+/// The details of an error response that a page can show.
 package struct ErrorFacts {
     let status: Int
     let phrase: String
-    /// Empty where a backend has answered, or a route.
+    /// The local response reason; empty if a backend or route produced the response.
     let reason: String
     let time: String
-    /// Empty where the request has none.
+    /// The request ID; may be empty.
     let requestID: String
 
     package init(status: Int, phrase: String, reason: String = "", time: String, requestID: String = "") {
@@ -118,7 +120,7 @@ package struct ErrorFacts {
     }
 }
 
-/// A value of a request that a text names.
+/// The value of a request variable, saved for rendering a template later.
 package struct NotedValue {
     let value: Template.Value
     /// The value's bytes; nil when the request does not have it.

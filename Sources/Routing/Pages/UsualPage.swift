@@ -1,6 +1,6 @@
 package import HTTPWire
 
-/// The texts of error answers for which no operator has configured a page.
+/// The built-in error pages, used when no custom page is configured.
 package enum UsualPage {
     /// The body in a format; nil for plain text, which is the status alone.
     package static func body(_ facts: ErrorFacts, as format: AnswerFormat) -> String? {
@@ -11,7 +11,7 @@ package enum UsualPage {
         }
     }
 
-    /// A problem of RFC 9457, whose type says no more than the status.
+    /// An RFC 9457 problem details document of type `about:blank`.
     private static func problem(_ facts: ErrorFacts) -> String {
         let request = facts.requestID.isEmpty ? "" : ",\"request_id\":\"\(self.escaped(facts.requestID, for: .json))\""
         return """
@@ -20,13 +20,15 @@ package enum UsualPage {
             """
     }
 
-    /// A page without external resources; its last line is what a user can pass on when asking for help.
+    /// A self-contained HTML page.
+    ///
+    /// Its footer has the details that a user can quote to support.
     private static func page(_ facts: ErrorFacts) -> String {
         let (title, advice) = self.words(for: facts.status)
         return self.page(facts, title: title, advice: advice, link: nil)
     }
 
-    /// The same with other words, and a link to what a visitor can do next.
+    /// Renders the page with custom wording and an optional link to a next step.
     package static func page(_ facts: ErrorFacts, title: String, advice: String, link: (text: String, target: String)?)
         -> String
     {
@@ -63,7 +65,7 @@ package enum UsualPage {
             """
     }
 
-    /// What has happened, and what a visitor can do.
+    /// The title and advice shown for a status.
     private static func words(for status: Int) -> (title: String, advice: String) {
         switch status {
         case 401: ("You need to sign in", "This page is only for people who have an account here.")

@@ -3,7 +3,7 @@ import Balancing
 package import Base
 import HTTPWire
 
-/// The part of a request that its hash key is made of; ``none`` where the choice is random, or there is none to make.
+/// The request attribute from which a hash key is computed; ``none`` if no hash is needed.
 package enum HashSource: Sendable {
     case none
     case clientAddress
@@ -19,20 +19,21 @@ package enum HashSource: Sendable {
             case .header(let name): .header(RequestField(name))
             case .cookie(let name): .cookie(Array(name.utf8))
             case .path: .path
-            // A checked configuration has no text without values.
+            // Validation guarantees that the template contains a variable.
             case .template(let text): CompiledTemplate(text, for: .text).map(Self.template) ?? .clientAddress
             }
     }
 }
 
 extension HashSource {
-    /// The hash key of a request; one without the named field or cookie, or with an empty text, is hashed by its client's
-    /// address.
+    /// The request's hash key.
+    ///
+    /// Falls back to the client address if the header or cookie is missing or the template is empty.
     package func key(_ request: RequestView) -> UInt64 {
         self.ownKey(request) ?? Self.clientKey(request.client.address)
     }
 
-    /// The same; nil for a request that lacks what is named.
+    /// The request's hash key, or nil if the attribute is missing.
     package func ownKey(_ request: RequestView) -> UInt64? {
         switch self {
         case .none:

@@ -1,17 +1,17 @@
 package import HTTPWire
 
-/// The fields that a proof has brought, prepared once for all requests with that proof.
+/// The identity headers derived from a credential, prepared once for all requests that present it.
 package final class ProvenLines: Sendable {
     package typealias Line = (name: String, value: [UInt8])
 
     package static let none = ProvenLines([])
 
     package let all: [Line]
-    /// The same, as it is compared.
+    /// The headers with normalized names, for matching.
     fileprivate let values: [(name: FieldNames, value: [UInt8])]
-    /// What puts them into a request.
+    /// The edits that add the headers to a request.
     package let changes: HeadChanges
-    /// The same for a request of which nothing else is changed.
+    /// The same edits, for a request with no other changes.
     package let onlyChanges: RequestChanges
 
     package init(_ all: [Line]) {
@@ -22,44 +22,44 @@ package final class ProvenLines: Sendable {
     }
 }
 
-/// The fields by which backends hear who a client is, as its request has them.
+/// A request's identity headers, which tell backends who the client is.
 ///
-/// What clients write into such fields counts for nothing: before the client has proven who it is they are empty, afterwards they have
-/// what the proof has brought. Confined to its event loop.
+/// Client-supplied values are ignored: the headers are empty before authentication and hold its results afterwards.
+/// Confined to one event loop.
 package final class ProvenFields {
-    /// The names of which nothing counts that the client has sent.
+    /// The header names whose client-supplied values are ignored.
     package let names: FieldNames
-    /// What the proof has brought.
+    /// The headers set by authentication.
     package let lines: ProvenLines
-    /// The names that are waited for; see ``isAsked(for:by:)``.
+    /// The names being watched by ``isRead(for:by:)``.
     private var awaited: FieldNames?
     private var isAsked = false
 
-    /// The fields of these names, before anything is proven.
+    /// Creates the empty state before authentication.
     package init(_ names: FieldNames) {
         self.names = names
         self.lines = .none
     }
 
-    /// The same once a proof has brought what it can bring.
+    /// Creates the state after authentication.
     ///
     /// - Parameters:
-    ///   - former: The fields before; nil for none.
-    ///   - names: All names that the proof may bring.
-    ///   - lines: What it has brought.
+    ///   - previous: The earlier state, if any.
+    ///   - names: All header names that this authentication can set.
+    ///   - lines: The headers that it did set.
     package init(_ former: ProvenFields?, proving names: FieldNames, _ lines: ProvenLines) {
         self.names = former?.names.union(names) ?? names
         self.lines = lines
     }
 
-    /// Whether any value of a field satisfies a condition; nil for a field that has what the client has sent.
+    /// Whether any value of a header satisfies `predicate`; nil if it is not an identity header.
     func contains(_ name: UnsafeRawBufferPointer, where isWanted: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
         if self.awaited?.contains(name) == true { self.isAsked = true }
         guard self.names.contains(name) else { return nil }
         return self.lines.values.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(isWanted) }
     }
 
-    /// Whether a closure looks for fields of some names, which the proof is yet to bring.
+    /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.
     func isAsked(for names: FieldNames, by look: () -> Void) -> Bool {
         (self.awaited, self.isAsked) = (names, false)
         look()

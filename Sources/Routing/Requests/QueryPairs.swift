@@ -1,22 +1,22 @@
-/// The parameters of a query, one after the other, as they were sent.
+/// Iterates over the raw parameters of a query string.
 package struct QueryPairs {
     struct Pair {
         let name: UnsafeRawBufferPointer
         /// Empty for a name without `=`.
         let value: UnsafeRawBufferPointer
-        /// Both with what stands between them.
+        /// The whole `name=value` pair.
         let whole: UnsafeRawBufferPointer
     }
 
     private let query: UnsafeRawBufferPointer
     private var position = 0
 
-    /// The parameters of a query, which begins behind its `?`.
+    /// Creates an iterator over a query, without its `?`.
     package init(_ query: UnsafeRawBufferPointer) {
         self.query = query
     }
 
-    /// The next parameter; nil behind the last.
+    /// Returns the next parameter, or nil at the end.
     mutating func next() -> Pair? {
         while self.position < self.query.count {
             let start = self.position
@@ -34,7 +34,7 @@ package struct QueryPairs {
         return nil
     }
 
-    /// Calls a closure with the first value of a name, both without escapes; nil where there is none.
+    /// Calls `body` with the first decoded value of the decoded `name`, or with nil.
     package func withFirst<Result>(_ name: some Sequence<UInt8>, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result
     {
         var pairs = self
@@ -46,7 +46,7 @@ package struct QueryPairs {
         return body(nil)
     }
 
-    /// The parameters but for those with some names, which are given without escapes.
+    /// Returns the query without the parameters whose decoded names are in `dropped`.
     package func text(without dropped: Set<[UInt8]>) -> [UInt8] {
         var (pairs, text): (Self, [UInt8]) = (self, [])
         while let pair = pairs.next() {

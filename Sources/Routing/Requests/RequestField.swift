@@ -1,11 +1,11 @@
 import HTTPWire
 
-/// A header field that a configuration names, as backends will see it in a request.
+/// Reads a configured request header as the backend will see it.
 ///
-/// `X-Forwarded-For` and similar fields of an untrusted client are ignored: such a field has what the node itself knows. Fields that
-/// say who the client is have what it has proven.
+/// For an untrusted client, `X-Forwarded-For` and similar headers have the values that the proxy generates. Identity
+/// headers have the values set by authentication.
 package struct RequestField: Sendable {
-    /// In lower case.
+    /// The lowercase header name.
     private let name: [UInt8]
     private let known: KnownField
 
@@ -14,7 +14,7 @@ package struct RequestField: Sendable {
         self.known = self.name.withUnsafeBytes { KnownField($0) }
     }
 
-    /// Calls a closure with the first value; nil for a request without the field.
+    /// Calls `body` with the header's first value, or with nil if it is absent.
     package func withFirst<Result>(in request: RequestView, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result {
         var result: Result?
         _ = self.contains(in: request) { value in
@@ -24,7 +24,7 @@ package struct RequestField: Sendable {
         return result ?? body(nil)
     }
 
-    /// Whether any value of the field satisfies a condition.
+    /// Whether any value of the header satisfies `predicate`.
     func contains(in request: RequestView, where isWanted: (UnsafeRawBufferPointer) -> Bool) -> Bool {
         if let proven = request.proven,
             let isFound = self.name.withUnsafeBytes({ proven.contains($0, where: isWanted) })
@@ -46,7 +46,7 @@ package struct RequestField: Sendable {
         return told.withUTF8 { isWanted(UnsafeRawBufferPointer($0)) }
     }
 
-    /// The value that the node itself writes for backends; nil for none.
+    /// The value that the proxy generates for this header, if any.
     private func told(of request: RequestView) -> String? {
         switch self.known {
         case .xForwardedFor, .xRealIP: return request.client.text

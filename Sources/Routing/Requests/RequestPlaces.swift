@@ -1,8 +1,6 @@
-/// Numbers the parts of a request that routes look at, called places: cookies, parameters, and fields of bodies.
+/// Assigns indices to the cookies, query parameters and body fields that routes read, while routes are compiled.
 ///
-/// It is used while the routes are compiled.
-///
-/// Conditions on the same place share its number.
+/// Conditions on the same attribute share an index.
 struct PlaceBook {
     fileprivate private(set) var cookies: [[UInt8]: Int] = [:]
     fileprivate private(set) var parameters: [[UInt8]: Int] = [:]
@@ -11,12 +9,12 @@ struct PlaceBook {
 
     mutating func cookie(_ name: String) -> Int { Self.number(of: Array(name.utf8), in: &self.cookies) }
 
-    /// The number of a parameter of the query, by its decoded name.
+    /// The index of a query parameter, by decoded name.
     mutating func parameter(_ name: [UInt8]) -> Int { Self.number(of: name, in: &self.parameters) }
 
     mutating func formField(_ name: String) -> Int { Self.number(of: Array(name.utf8), in: &self.formFields) }
 
-    /// The number of a place in a JSON document.
+    /// The index of a JSON pointer.
     mutating func pointer(_ tokens: [String]) -> Int { Self.number(of: tokens, in: &self.pointers) }
 
     private static func number<Name: Hashable>(of name: Name, in names: inout [Name: Int]) -> Int {
@@ -26,15 +24,15 @@ struct PlaceBook {
     }
 }
 
-/// All places (see ``PlaceBook``) that the routes of a listener look at, so that a request is read once for all of them.
+/// All request attributes that a listener's routes read, so that a request is parsed once for all of them.
 final class RequestPlaces: Sendable {
     let cookies: ByteTable
     let parameters: ByteTable
     let formFields: ByteTable
-    /// Places in JSON documents.
+    /// The JSON pointers into request bodies.
     let pointers: PointerTree
 
-    /// The places that a ``PlaceBook`` has numbered.
+    /// Builds lookup tables for the registered attributes.
     init(_ book: PlaceBook) {
         self.cookies = ByteTable(book.cookies)
         self.parameters = ByteTable(book.parameters)
@@ -42,7 +40,7 @@ final class RequestPlaces: Sendable {
         self.pointers = PointerTree(book.pointers)
     }
 
-    /// Whether no route looks at any of them.
+    /// Whether no route reads any attribute.
     var isEmpty: Bool {
         self.cookies.isEmpty && self.parameters.isEmpty && self.formFields.isEmpty && self.pointers.count == 0
     }

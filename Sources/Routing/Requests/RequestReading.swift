@@ -1,17 +1,15 @@
 import HTTPWire
 
-/// The values that a request has at the places which routes look at.
+/// A per-request cache of the attribute values that routes read.
 ///
-/// Cookies, query, form and JSON document are each read once, when the first condition asks for them, however many routes there
-/// are. Must not outlive the call that it is made for.
+/// The cookies, query, form and JSON body are each parsed once, on first use. Must not outlive the routing call.
 final class RequestReading {
     struct Parameter {
         /// The value as it was sent.
         let written: UnsafeRawBufferPointer
-        /// The same without escapes; nil where it has none.
+        /// The decoded value; nil if it has no escapes.
         private let decoded: [UInt8]?
 
-        /// A value as it was sent.
         init(_ written: UnsafeRawBufferPointer) {
             self.written = written
             let hasEscapes = QueryText.hasEscapes(written)
@@ -25,19 +23,18 @@ final class RequestReading {
     }
 
     private let places: RequestPlaces
-    // All indexed by the numbers of their places; empty until they are read.
+    // Each array is indexed by attribute, and empty until parsed.
     private var cookies: [UnsafeRawBufferPointer?] = []
     private var parameters: [[Parameter]] = []
     private var formFields: [FormScanner.Finding] = []
     private var values: [JSONScanner.Finding] = []
     private var isForm: Bool?
 
-    /// A request of which nothing has been read.
     init(_ places: RequestPlaces) {
         self.places = places
     }
 
-    /// The value of the first cookie of a name; nil for none.
+    /// The value of the first cookie with the attribute's name, if any.
     func cookie(_ place: Int, of request: RoutedRequest) -> UnsafeRawBufferPointer? {
         if self.cookies.isEmpty { self.cookies = self.readCookies(request) }
         return self.cookies[place]
@@ -62,7 +59,7 @@ final class RequestReading {
         return self.values[place]
     }
 
-    /// Whether the request says that its body is a form; parameters of the media type do not matter.
+    /// Whether the request's Content-Type is a URL-encoded form, ignoring parameters.
     func isForm(_ request: RoutedRequest) -> Bool {
         if let isForm = self.isForm { return isForm }
         let isForm = FormScanner.isForm(request.parser, request.bytes)

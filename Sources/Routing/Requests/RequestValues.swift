@@ -2,7 +2,7 @@ package import HTTPWire
 
 /// Finds values in a parsed request without copying them.
 package enum RequestValues {
-    /// The value of the first field of that name.
+    /// The value of the first header with this name.
     static func header(
         _ lowercase: UnsafeRawBufferPointer,
         parser: HeadParser,

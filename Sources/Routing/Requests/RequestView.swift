@@ -1,29 +1,31 @@
 package import HTTPWire
 
-/// The identity that a client has proven by its certificate, as far as conditions and templates need it.
+/// A client's TLS certificate identity, as used by conditions and templates.
 package protocol ClientIdentity: AnyObject {
     /// The value of `X-Forwarded-Client-Cert`; empty without a client certificate.
     var certificate: [UInt8] { get }
-    /// The subject of that certificate; empty without.
+    /// The certificate's subject; empty without a client certificate.
     var subject: String { get }
 }
 
-/// A parsed request and who sent it, as conditions, keys and limits look at it; it must not outlive the call that it is made for.
+/// A borrowed view of a parsed request and its client, for conditions, keys and limits.
+///
+/// Must not outlive the call it is passed to.
 package struct RequestView {
     package unowned(unsafe) let parser: HeadParser
     /// The bytes of the head.
     package let bytes: UnsafeRawBufferPointer
     package var client: RequestClient
-    /// The identity that the client has proven; nil for one without TLS.
+    /// The client's certificate identity; nil without TLS.
     package unowned(unsafe) let identity: (any ClientIdentity)?
-    /// The trusted proxies, where one of them sent the request; nil where the client did.
+    /// The trusted proxies, if one of them sent the request.
     package let proxies: AddressSet?
-    /// The maps of the configuration; nil without any.
+    /// The configured maps, if any.
     package unowned(unsafe) let maps: LoopMaps?
-    /// The fields that say who the client is; nil where its listener has none.
+    /// The identity headers; nil if the listener has none.
     package unowned(unsafe) let proven: ProvenFields?
 
-    /// The request whose head a parser has just read.
+    /// Creates a view of the last request that `parser` parsed.
     package init(
         _ parser: HeadParser,
         _ bytes: UnsafeRawBufferPointer,
@@ -42,7 +44,9 @@ package struct RequestView {
         self.proven = proven
     }
 
-    /// The host that the client asked for, with its port if it named one: a trusted proxy may name another than the request's.
+    /// The requested host and optional port.
+    ///
+    /// A trusted proxy may report one that differs from Host.
     package var askedHost: UnsafeRawBufferPointer {
         self.proxies.flatMap { ForwardedClient.host(self.parser, in: self.bytes, trusted: $0) }
             ?? self.parser.request.authority.slice(of: self.bytes)
@@ -57,7 +61,9 @@ package struct RequestView {
         return "\(client.schemePort)"
     }
 
-    /// The path as it was written: an absolute target may leave it out, which means `/` (RFC 9110 section 4.2.3).
+    /// The raw path.
+    ///
+    /// An absolute-form target may omit it, which means `/` (RFC 9110 section 4.2.3).
     package var path: UnsafeRawBufferPointer {
         let path = self.parser.request.path
         guard path.isEmpty else { return path.slice(of: self.bytes) }
@@ -66,7 +72,7 @@ package struct RequestView {
 }
 
 extension RequestView {
-    /// The host as routes name it: in lower case, without a port or a final dot.
+    /// The host for route matching: lowercase, without a port or trailing dot.
     package var normalizedHost: String {
         let name = self.parser.request.host.slice(of: self.bytes)
         return String(decoding: name.dropLast(name.last == UInt8(ascii: ".") ? 1 : 0), as: UTF8.self).lowercased()

@@ -1,17 +1,17 @@
 package import ApusConfiguration
 import HTTPWire
 
-/// One of a listener's groups of routes (see `RouteGroup`), compiled into tables.
+/// One of a listener's route groups (see `RouteGroup`), compiled into lookup tables.
 package final class CompiledGroup: Sendable {
-    /// As configured.
+    /// The routes as configured.
     package let routes: [Route]
     /// All routes by host and path.
     let table: RouteIndex
-    /// What routes do beyond naming a pool, addressed by ``RouteTarget/actions(_:group:)``.
+    /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     let actions: [RouteActions]
-    /// The places in cookies, queries and bodies that the routes look at.
+    /// The cookies, query parameters and body fields that the routes read.
     let places: RequestPlaces
-    /// The target of a first route without conditions.
+    /// The first route's target, if that route is unconditional.
     let targetOfAll: RouteTarget?
     // See `Router`.
     let changesAnswers: Bool
@@ -20,11 +20,11 @@ package final class CompiledGroup: Sendable {
     private let pathDependentHosts: HostPatterns?
     let bodyLimit: Int
 
-    /// Compiles the routes of the group with an index.
+    /// Compiles the routes of the group at index `group`.
     ///
-    /// `limiters`: Makes their limits on clients; nil leaves them without.
+    /// With nil `limiters`, the routes have no client limits.
     ///
-    /// - Throws: ``RegularExpression/Failure``, which a checked configuration does not lead to, or ``PageFault``.
+    /// - Throws: ``PageFault``, or ``RegularExpression/Failure`` for an unvalidated configuration.
     package init(_ routes: [Route], group: Int, limiters: RateLimiterMaker?, prepared: inout PreparedRoutes) throws {
         var actions: [RouteActions] = []
         var places = PlaceBook()
@@ -55,7 +55,7 @@ package final class CompiledGroup: Sendable {
         self.pathDependentHosts?.narrowest(for: host) != HostPatterns.every
     }
 
-    /// The first of its routes that matches a request; `path`: As it is compared.
+    /// The first route that matches a request with the normalized `path`.
     func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: ScanBudget)
         -> FoundRoute
     {

@@ -2,15 +2,15 @@ import ApusConfiguration
 import Base
 import HTTPWire
 
-/// A route with its conditions in the form a request is compared with: bytes and compiled expressions.
+/// A route whose conditions are compiled to bytes and regexes.
 ///
-/// A class, so that looking at one counts one reference and not one for each condition. Nothing changes after `init`.
+/// It is a class so that an access costs one retain instead of one per condition. Immutable after `init`.
 final class CompiledRoute: @unchecked Sendable {
-    /// A condition on one header field or cookie.
+    /// A condition on one header, cookie or map.
     struct ValueCondition: Sendable {
         enum Place: Sendable {
             case header(RequestField)
-            /// By its number in ``RequestPlaces``.
+            /// A cookie, by its index in ``RequestPlaces``.
             case cookie(Int)
             case map(CompiledTemplate)
         }
@@ -29,32 +29,36 @@ final class CompiledRoute: @unchecked Sendable {
     enum PathTest: Sendable {
         case any
         case exact([UInt8])
-        /// Without a final `/`; empty for the prefix `/`.
+        /// A prefix without a trailing slash; empty for `/`.
         case prefix([UInt8])
         case regex(RegularExpression)
     }
 
     let target: RouteTarget
     let place: RoutePlace
-    /// Clients that the route does not apply to: those with TLS where true, those without where false; nil for none.
+    /// Skips the route for TLS clients if true, and for plaintext clients if false.
     ///
-    /// A client that is redirected to the scheme it has used already would be redirected for ever.
+    /// This prevents a redirect loop for clients that already use the target scheme.
     let sparesSecure: Bool?
-    /// Nil for every client.
+    /// The client address condition; nil matches every client.
     @Boxed private(set) var client: ClientCondition?
     let path: PathTest
-    /// Names of methods; empty for all.
+    /// The method names; empty matches all.
     let methods: [[UInt8]]
     let values: [ValueCondition]
     let query: [QueryCondition]
-    /// The pool that a text names, which there must be; nil for none.
+    /// The templated pool name, if any.
+    ///
+    /// The route matches only if that pool exists.
     @Boxed private(set) var pool: NamedPool?
-    /// Names of the fields that say who the client is, and that are known only once the route is found.
+    /// The identity headers whose values are only known after the route is chosen.
     let provenNames: FieldNames
-    /// Looked at when all else matches; nil for none.
+    /// The body condition, if any.
+    ///
+    /// It is evaluated last.
     @Boxed private(set) var body: BodyCondition?
 
-    /// Compiles the route at `place` that leads to `target`; `places` is given the parts of requests that it looks at.
+    /// Compiles a route and registers the request attributes that it reads.
     init(_ route: Route, at place: RoutePlace, target: RouteTarget, places: inout PlaceBook) throws {
         self.target = target
         self.place = place
@@ -92,12 +96,12 @@ final class CompiledRoute: @unchecked Sendable {
         return ValueCondition(place: place, test: test)
     }
 
-    /// Whether all conditions but those on host and body hold.
+    /// Whether all conditions except host and body match.
     func matches(_ request: RoutedRequest) -> Bool {
         self.matchesPath(request) && self.matchesRest(request)
     }
 
-    /// The target of a route whose other conditions hold; nil when the body does not match.
+    /// Checks the body condition after all others have matched; nil if it fails.
     func find(_ request: RoutedRequest) -> FoundRoute? {
         guard let condition = self.body else { return FoundRoute(target: self.target, place: self.place) }
         switch condition.verdict(request) {
@@ -118,7 +122,7 @@ final class CompiledRoute: @unchecked Sendable {
             && self.mayNamePool(for: request.view)
     }
 
-    /// Whether a text that is to name a pool does so, or may do so when it is known who the client is.
+    /// Whether the templated pool name resolves now, or might after authentication.
     private func mayNamePool(for request: RequestView) -> Bool {
         guard let pool = self.pool, pool.index(for: request) == nil else { return true }
         return request.proven?.isAsked(for: self.provenNames) { _ = pool.index(for: request) } == true
@@ -140,7 +144,7 @@ final class CompiledRoute: @unchecked Sendable {
 extension CompiledRoute.ValueCondition {
     /// Whether the request's value matches.
     ///
-    /// A field that occurs several times is compared occurrence by occurrence.
+    /// A repeated header matches if any occurrence does.
     func matches(_ request: RoutedRequest) -> Bool {
         switch self.place {
         case .header(let field):
@@ -175,7 +179,9 @@ extension CompiledRoute.ValueCondition {
 }
 
 extension RegularExpression {
-    /// Whether a value of a request's head matches; where that would cost too much to tell, the request is to be refused.
+    /// Matches a value from the request head.
+    ///
+    /// If the budget is exceeded, flags the request for rejection.
     func matches(_ value: UnsafeRawBufferPointer, inHeadOf request: RoutedRequest) -> Bool {
         guard let isMatch = self.matches(value, within: request.budget) else {
             request.budget.leavesHeadUnclear = true

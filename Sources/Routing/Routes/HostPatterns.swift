@@ -1,27 +1,27 @@
 import ApusConfiguration
 
-/// The hosts that routes name, and which of the patterns cover a host.
+/// An index of the host patterns used by routes.
 ///
-/// A host has its own routes, those of the wildcards that cover it and those without a host. Nothing is copied for that: each pattern
-/// has its own routes only, and knows the next wider pattern.
+/// A host is served by its exact routes, those of matching wildcards, and those without a host. To avoid copying
+/// routes, each pattern holds only its own and links to the next wider pattern.
 struct HostPatterns: Sendable {
-    /// The pattern that covers every host: that of routes without one.
+    /// The pattern of routes without a host condition.
     static let every = 0
-    /// Bytes of the longest name that a pattern may have.
+    /// The maximum length of a pattern's name, in bytes.
     private static let nameMax = 253
 
-    /// By pattern: the next wider one that has routes, nil where there is none.
+    /// For each pattern, the next wider one that has routes, if any.
     private let wider: [Int?]
-    /// Patterns by a host's whole name.
+    /// Pattern indices by exact host name.
     private let exact: ByteTable
-    /// Patterns by what follows `*.` in a wildcard.
+    /// Pattern indices by the suffix after `*.`.
     private let wildcards: ByteTable
 
-    /// Numbers the patterns.
+    /// Assigns an index to each pattern.
     ///
     /// - Parameters:
-    ///   - hosts: What each route names, empty for every host.
-    ///   - routes: Is given the ascending indices of each pattern's own routes.
+    ///   - hosts: Each route's hosts; empty matches any host.
+    ///   - routes: Receives each pattern's route indices, ascending.
     init(_ hosts: [[Route.Host]], routes: inout [[Int]]) {
         routes = [[]]
         var patterns: [Route.Host: Int] = [:]
@@ -51,7 +51,7 @@ struct HostPatterns: Sendable {
         self.wildcards = ByteTable(wildcards)
     }
 
-    /// The narrowest wildcard that covers all that a pattern does.
+    /// The most specific wildcard that covers a pattern.
     private static func wildcard(above host: Route.Host, _ patterns: [Route.Host: Int]) -> Int? {
         var rest =
             switch host {
@@ -74,17 +74,18 @@ struct HostPatterns: Sendable {
         }
     }
 
-    /// The narrowest pattern that covers a host: its whole name, else a wildcard, else the one for every host.
+    /// The most specific pattern for a host: exact, then wildcard, then `anyHost`.
     func narrowest(for host: UnsafeRawBufferPointer) -> Int {
         if host.isEmpty || self.exact.isEmpty && self.wildcards.isEmpty { return Self.every }
         return withUnsafeTemporaryAllocation(byteCount: host.count, alignment: 1) { name in
             for (index, byte) in host.enumerated() { name[index] = byte.lowercase }
-            // `example.com.` is the same name, absolute.
+            // Strip the trailing dot of a fully qualified name.
             let end = host.count > 1 && name[host.count - 1] == UInt8(ascii: ".") ? host.count - 1 : host.count
             let lower = UnsafeRawBufferPointer(rebasing: name[..<end])
             if let pattern = self.exact.value(of: lower) { return pattern }
             guard !self.wildcards.isEmpty else { return Self.every }
-            // No name in a pattern is longer (RFC 1035 section 2.3.4), but backends may look at the end of one that is.
+            // Patterns are never longer (RFC 1035 section 2.3.4), but backends may match the suffix of an overlong
+            // host.
             for index in max(1, end - Self.nameMax - 1)..<max(1, end) where lower[index] == UInt8(ascii: ".") {
                 let suffix = UnsafeRawBufferPointer(rebasing: lower[(index + 1)...])
                 if let pattern = self.wildcards.value(of: suffix) { return pattern }

@@ -1,17 +1,17 @@
 package import ApusConfiguration
 
-// Who decides by a request's path. Where anybody does, segments `.` and `..` are resolved first, and a path that readers take for
-// different ones is refused.
+// Determines whether any decision depends on the request path. If so, dot segments are resolved first and ambiguous
+// paths are rejected.
 
 extension Listener {
-    /// Whether its own limits count requests by their paths.
+    /// Whether any of the listener's own limits is keyed by path.
     package var countsPaths: Bool {
         self.rateLimit?.key?.looksAtPath == true || self.clientLimit?.key.looksAtPath == true
     }
 }
 
 extension Route {
-    /// Whether anything that it does depends on the path, or changes it.
+    /// Whether the route reads or rewrites the path.
     var looksAtPath: Bool {
         if case .redirect(let redirect) = self.target, redirect.path != nil { return true }
         // A map may have looked up the path.
@@ -20,15 +20,17 @@ extension Route {
             || self.isGuarded || self.countsPaths || self.hasMapsForBackend
     }
 
-    /// Whether others than the listener's routes decide by the whole path: a service that is asked who gets in, or a limit.
+    /// Whether a forward auth service or a limit makes decisions based on the whole path.
     var hasPathJudge: Bool {
         if case .service = self.authentication { return true }
         return self.countsPaths
     }
 
-    /// The same route, whose backend hears of no path but the one that a service was asked about.
+    /// With forward auth, a copy of the route that strips X-Original-URL and X-Rewrite-URL, so the backend sees only
+    /// the authorized path.
     ///
-    /// Some frameworks take the path from a field that IIS sets, also where a client sends it, and many an underscore or a dot for a hyphen.
+    /// Some frameworks read the path from these IIS headers even if a client sent them, and many treat `_` and `.` as
+    /// `-`.
     var withoutOtherPaths: Self {
         guard case .service = self.authentication else { return self }
         var route = self
@@ -38,7 +40,6 @@ extension Route {
         return route
     }
 
-    /// Whether clients have to prove who they are.
     private var isGuarded: Bool {
         switch self.authentication {
         case .password, .token, .service, .openID: true
@@ -50,7 +51,7 @@ extension Route {
         self.rateLimit?.key?.looksAtPath == true || self.clientLimit?.key.looksAtPath == true
     }
 
-    /// Whether the backend is told what maps have for the request.
+    /// Whether map values are used in the request sent to the backend.
     private var hasMapsForBackend: Bool {
         let fields = (self.requestHeaders.set + self.requestHeaders.add).map(\.value)
         let texts = fields + [self.rewrite.host].compactMap(\.self) + (self.rewrite.query?.texts ?? [])
@@ -59,7 +60,7 @@ extension Route {
 }
 
 extension Pool.HashKey {
-    /// Whether it has the path, or what a map may have for it.
+    /// Whether the key contains the path, or a map that may depend on it.
     fileprivate var looksAtPath: Bool {
         switch self {
         case .path: return true

@@ -1,14 +1,14 @@
-/// The routes of one host pattern: a list of those that are tried whatever the path is, and lists of the others by their paths.
+/// The routes of one host pattern, indexed by path.
 ///
-/// Exact paths and prefixes are looked up by hash, so a thousand routes cost as much as ten; only routes without a path or with an
-/// expression are tried one by one.
+/// Exact paths and prefixes are looked up by hash, so a thousand routes cost the same as ten. Only regex routes and
+/// routes without a path are tried sequentially.
 struct PathTable: Sendable {
-    /// Lists by path.
+    /// Route list indices, by path.
     final class Paths: Sendable {
         let exact: ByteTable
-        /// By prefix, without its final `/`.
+        /// The lists by prefix, without the trailing slash.
         let prefixes: ByteTable
-        /// The most slashes of a prefix; -1 without prefixes.
+        /// The highest number of slashes in a prefix; -1 if there are no prefixes.
         let depthMax: Int
 
         init(exact: ByteTable, prefixes: ByteTable, depthMax: Int) {
@@ -18,19 +18,21 @@ struct PathTable: Sendable {
         }
     }
 
-    /// Up to this many routes trying them in order is quicker than the look-ups.
+    /// With up to this many routes, a linear scan is faster than hashing.
     private static let walkedMax = 8
-    /// Segments of a path that are looked up at most; routes with longer prefixes are tried one by one.
+    /// The maximum number of path segments to index.
+    ///
+    /// Routes with deeper prefixes are tried sequentially.
     private static let depthLimit = 64
 
     /// The list of routes that are tried for every path.
     let always: Int
-    /// Nil where those are all.
+    /// The path index; nil if all routes are in `unindexedList`.
     let paths: Paths?
-    /// The most lists that a path may lead to.
+    /// The maximum number of lists that one path can select.
     var listMax: Int { 1 + (self.paths.map { $0.depthMax + 2 } ?? 0) }
 
-    /// Makes the table of the routes at some ascending indices; `lists` is given its lists.
+    /// Indexes the routes at the ascending `indices`, storing the resulting lists in `lists`.
     init(_ indices: [Int], of routes: [CompiledRoute], _ lists: inout RouteLists) {
         guard indices.count > Self.walkedMax else {
             self.always = lists.add(indices)

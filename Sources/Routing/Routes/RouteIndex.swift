@@ -1,20 +1,22 @@
 import ApusConfiguration
 import HTTPWire
 
-/// A listener's routes in order, with tables that find by host and path the few that may match.
+/// A listener's ordered routes, indexed by host and path to narrow down the candidates.
 struct RouteIndex: Sendable {
     private let routes: [CompiledRoute]
     private let hosts: HostPatterns
-    /// By host pattern.
+    /// The path table of each host pattern.
     private let tables: [PathTable]
-    /// By host pattern: the most lists that a path may lead to, those of the wider patterns included.
+    /// For each host pattern, the maximum number of lists that a path can select, including wider patterns.
     private let listMax: [Int]
     private let lists: RouteLists
 
-    /// How many entries the tables have: one for each route and host that it names, and one for each route without a host.
+    /// The number of entries: one per route and host, and one per route without a host.
     var count: Int { self.lists.count }
 
-    /// Makes the tables; `hosts`: What each of the routes names.
+    /// Builds the index.
+    ///
+    /// `hosts` holds each route's host patterns.
     init(_ routes: [CompiledRoute], hosts: [[Route.Host]]) {
         var indices: [[Int]] = []
         let patterns = HostPatterns(hosts, routes: &indices)
@@ -31,10 +33,10 @@ struct RouteIndex: Sendable {
         self.lists = lists
     }
 
-    /// The number of the host pattern that ``find(_:under:)`` begins with for a host.
+    /// The most specific pattern for a host, to pass to ``find(_:under:)``.
     func pattern(for host: UnsafeRawBufferPointer) -> Int { self.hosts.narrowest(for: host) }
 
-    /// The first route that matches a request whose host a pattern covers.
+    /// The first matching route of a host pattern or any wider one.
     func find(_ request: RoutedRequest, under pattern: Int) -> FoundRoute {
         withUnsafeTemporaryAllocation(of: RouteLists.Walk.Rest.self, capacity: self.listMax[pattern]) { memory in
             var walk = RouteLists.Walk(in: memory)
@@ -48,7 +50,9 @@ struct RouteIndex: Sendable {
         }
     }
 
-    /// Adds the lists of all routes that a path may lead to; each part of it is hashed once for all patterns.
+    /// Adds every candidate list for a path.
+    ///
+    /// Each prefix is hashed once for all patterns.
     private func addLists(for path: UnsafeRawBufferPointer, under pattern: Int, to walk: inout RouteLists.Walk) {
         var (hasExact, depthMax) = (false, -1)
         self.hosts.forEach(from: pattern) { pattern in

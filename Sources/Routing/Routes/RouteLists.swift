@@ -1,10 +1,10 @@
-/// Lists of routes' indices, each ascending.
+/// Sorted lists of route indices.
 struct RouteLists: Sendable {
-    /// The indices of all lists, one list behind another.
+    /// All lists, concatenated.
     private var indices: [Int] = []
     private var ranges: [Range<Int>] = []
 
-    /// How many indices all lists have together.
+    /// The total length of all lists.
     var count: Int { self.indices.count }
 
     /// Adds a list, and returns its number.
@@ -15,23 +15,27 @@ struct RouteLists: Sendable {
         return self.ranges.count - 1
     }
 
-    /// Some of the lists, gone through as if they were one.
+    /// Iterates over several lists in merged order.
     struct Walk {
-        /// What is left of a list.
+        /// The unread range of one list.
         struct Rest {
             var start: Int
             let end: Int
         }
 
-        /// What is left of each list; only the first ``count`` are there.
+        /// One cursor per list; only the first ``count`` are initialized.
         private let rests: UnsafeMutableBufferPointer<Rest>
         private var count = 0
         private var last = -1
 
-        /// A walk through no list yet; `memory`: Has room for all that will be added.
+        /// Creates an empty iterator.
+        ///
+        /// `memory` must have room for every list that will be added.
         init(in memory: UnsafeMutableBufferPointer<Rest>) { self.rests = memory }
 
-        /// Adds the list of a number, before the first step.
+        /// Adds a list.
+        ///
+        /// Must be called before iteration starts.
         mutating func add(_ list: Int, of lists: RouteLists) {
             let range = lists.ranges[list]
             guard !range.isEmpty else { return }
@@ -39,7 +43,7 @@ struct RouteLists: Sendable {
             self.count += 1
         }
 
-        /// The next index, which comes once even if several lists have it; nil at the end.
+        /// Returns the next route index without duplicates, or nil at the end.
         mutating func next(of lists: RouteLists) -> Int? {
             var next = Int.max
             for list in 0..<self.count {

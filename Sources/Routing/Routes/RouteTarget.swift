@@ -1,32 +1,34 @@
 import HTTPWire
 
-/// Where the router sends a request: one word, so that a route without actions costs a comparison.
+/// The result of routing a request.
+///
+/// It fits in one word, so a route without actions costs one comparison.
 package enum RouteTarget: Equatable, BitwiseCopyable {
     case none
-    /// A route leads to a pool and does nothing else.
+    /// The route only forwards to a pool.
     case pool(Int)
-    /// A route does more: the index of its ``RouteActions`` in its group.
+    /// The route has actions, identified by the index of its ``RouteActions`` in its group.
     case actions(Int32, group: Int32 = 0)
     /// Whether a route matches depends on the body, which has to be read first.
     case body
     /// The path has segments `.` or `..` that have to be resolved first.
     case unresolved
-    /// It cannot be decided which route matches: readers differ in what the path means, or an expression would take too long.
+    /// No route can be chosen, because the path is ambiguous or matching exceeded its budget.
     case unclear
 }
 
-/// Which of a listener's routes one is.
+/// Identifies a route within a listener.
 package struct RoutePlace: BitwiseCopyable {
-    /// See ``Router/groups``.
+    /// The index in ``Router/groups``.
     package var group: Int
-    /// Among the routes of that group.
+    /// The route's index within the group.
     package var index: Int
 }
 
-/// The target that the router found, and the route that leads there.
+/// The target that the router selected and the route it belongs to.
 package struct FoundRoute: BitwiseCopyable {
     package var target: RouteTarget
-    /// Means nothing where none matches yet.
+    /// The matched route; valid only if `isMatch`.
     package var place = RoutePlace(group: 0, index: 0)
 
     package var isMatch: Bool {
@@ -37,12 +39,12 @@ package struct FoundRoute: BitwiseCopyable {
     }
 }
 
-/// What is known of a request's body when routes are compared.
+/// The state of a request body during route matching.
 package enum RequestBodyView {
-    /// There may be one, and nothing of it was read.
+    /// A body may follow but has not been read.
     case unread
-    /// There is none, or it is longer than any route may read.
+    /// There is no body, or it exceeds every route's limit.
     case unusable
-    /// All of it, without its framing.
+    /// The complete body, without framing.
     case whole(UnsafeRawBufferPointer)
 }

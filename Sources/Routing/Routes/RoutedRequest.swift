@@ -1,16 +1,20 @@
 import HTTPWire
 
-/// A request as routes look at it; it must not outlive the call that it is made for.
+/// A request during route matching.
+///
+/// Must not outlive the routing call.
 struct RoutedRequest {
     let view: RequestView
-    /// The path as it is compared; see ``RequestPath``.
+    /// The normalized path; see ``RequestPath``.
     let path: UnsafeRawBufferPointer
     let body: RequestBodyView
-    /// What processing the request may still cost.
+    /// The request's remaining matching budget.
     let budget: ScanBudget
     private let ownReading: RequestReading?
 
-    /// A request; `places`: What routes look at.
+    /// Creates a context.
+    ///
+    /// `attributes` lists what the routes read.
     init(
         _ view: RequestView,
         path: UnsafeRawBufferPointer,
@@ -29,13 +33,17 @@ struct RoutedRequest {
     var bytes: UnsafeRawBufferPointer { self.view.bytes }
     var client: RequestClient { self.view.client }
 
-    /// The values that were read of it; only for conditions on places, without which there are none.
+    /// The parsed attribute values.
+    ///
+    /// Only conditions that registered an attribute may access this.
     var reading: RequestReading {
-        guard let reading = self.ownReading else { preconditionFailure("a place has no number") }
+        guard let reading = self.ownReading else { preconditionFailure("request attribute was not registered") }
         return reading
     }
 
-    /// Whether the budget allows a condition on the head to compare so many values; otherwise the request is to be refused.
+    /// Charges comparisons of head values to the budget.
+    ///
+    /// If it is exhausted, flags the request for rejection and returns false.
     func allowsLook(at count: Int) -> Bool {
         if self.budget.allows(steps: count) { return true }
         self.budget.leavesHeadUnclear = true

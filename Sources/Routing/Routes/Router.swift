@@ -3,22 +3,23 @@ import HTTPWire
 
 /// A listener's routes, compiled into tables: first match wins.
 package final class Router: Sendable {
-    /// Set when one route without conditions is all there is.
+    /// The target for all requests, if the first route is unconditional.
     private let onlyTarget: RouteTarget?
-    /// The first one has the file's routes.
+    /// The route groups.
+    ///
+    /// The first holds the routes from the configuration file.
     package let groups: [CompiledGroup]
-    /// By bucket (see `RouteGroup`), the indices of its groups in their order; empty without added routes.
+    /// The ordered group indices of each bucket (see `RouteGroup`); empty without added routes.
     private let buckets: [[Int]]
-    /// Whether any route changes the fields that clients see.
+    /// Whether any route changes response headers.
     package let changesAnswers: Bool
-    /// Whether anybody decides by the path: then segments `.` and `..` are resolved first.
+    /// Whether any decision depends on the path, in which case dot segments are resolved first.
     package let looksAtPath: Bool
-    /// Whether a limit of the listener counts requests by their paths.
+    /// Whether a listener limit is keyed by path.
     private let countsPaths: Bool
-    /// Bytes of a body at most that any route looks at.
+    /// The maximum number of body bytes that any route reads.
     package let bodyLimit: Int
 
-    /// `countsPaths`: Whether a limit of the listener counts requests by their paths.
     package init(groups: [CompiledGroup], buckets: [[Int]] = [], countsPaths: Bool) {
         (self.groups, self.buckets, self.countsPaths) = (groups, buckets, countsPaths)
         self.changesAnswers = groups.contains { $0.changesAnswers }
@@ -27,17 +28,17 @@ package final class Router: Sendable {
         self.onlyTarget = self.looksAtPath ? nil : groups[0].targetOfAll
     }
 
-    /// Compiles routes that have no limits on clients, and no answer rules of a listener.
+    /// Compiles routes without client limits or listener response settings.
     package convenience init(_ routes: [Route], countsPaths: Bool = false) throws {
         var prepared = PreparedRoutes(answers: .defaults, shelf: PageShelf())
         let group = try CompiledGroup(routes, group: 0, limiters: nil, prepared: &prepared)
         self.init(groups: [group], countsPaths: countsPaths)
     }
 
-    /// What a target stands for that is ``RouteTarget/actions(_:group:)``.
+    /// Resolves a ``RouteTarget/actions(_:group:)`` target.
     package func actions(_ index: Int32, group: Int32) -> RouteActions { self.groups[Int(group)].actions[Int(index)] }
 
-    /// Where a request goes; see ``find(_:body:budget:skipsHost:)``.
+    /// The target for a request; see ``find(_:body:budget:skipsHost:)``.
     package func target(
         for request: RequestView,
         body: RequestBodyView,
@@ -51,10 +52,10 @@ package final class Router: Sendable {
     ///
     /// - Parameters:
     ///   - request: The request.
-    ///   - body: What is known of its body.
-    ///   - budget: What looking at the request may cost.
-    ///   - skipsHost: Whether what follows two slashes at the path's beginning is taken for a host.
-    /// - Returns: The route's target, and its place.
+    ///   - body: The state of its body.
+    ///   - budget: The CPU budget for matching.
+    ///   - skipsHost: Whether to read a leading `//name` in the path as a host and skip it.
+    /// - Returns: The route's target and location.
     package func find(
         _ request: RequestView,
         body: RequestBodyView,
@@ -79,7 +80,7 @@ package final class Router: Sendable {
         }
     }
 
-    /// Whether others than the routes decide by the path of a request that leads to a target.
+    /// Whether a forward auth service or a limit uses the path of requests to this target.
     package func hasPathJudge(_ target: RouteTarget) -> Bool {
         if self.countsPaths { return true }
         guard case .actions(let index, let group) = target else { return false }
@@ -97,7 +98,7 @@ package final class Router: Sendable {
         return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.widerBucket)
     }
 
-    /// Calls `find` with the path as routes compare it, unless it is one that backends may take for another.
+    /// Calls `find` with the normalized path, unless the path is ambiguous or has dot segments.
     private func withComparedPath(
         _ path: UnsafeRawBufferPointer,
         of request: RequestView,

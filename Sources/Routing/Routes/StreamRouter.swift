@@ -2,20 +2,21 @@ package import ApusConfiguration
 package import Base
 package import HTTPWire
 
-/// The routes of a tcp listener: first match wins.
+/// The routes of a TCP listener.
+///
+/// The first match wins.
 package struct StreamRouter: Sendable {
     /// Whether any route depends on the ClientHello; see ``needsHello(of:)``.
     package let looksAtHello: Bool
     /// Indices of all pools that routes lead to.
     var pools: [Int] { self.routes.map(\.pool) }
     private let routes: [StreamRoute]
-    /// The routes' conditions on the client; nil for every client.
+    /// Each route's client address condition; nil matches every client.
     private let clients: [ClientCondition?]
     private let names: HostPatterns
-    /// By pattern of names: the indices of its own routes.
+    /// The route indices of each SNI pattern.
     let lists: RouteLists
 
-    /// Prepares the routes of a listener.
     package init(_ routes: [StreamRoute]) {
         var indices: [[Int]] = []
         self.names = HostPatterns(routes.map(\.names), routes: &indices)
@@ -27,7 +28,7 @@ package struct StreamRouter: Sendable {
         self.looksAtHello = routes.prefix { !$0.isUnconditional }.contains { $0.looksAtHello }
     }
 
-    /// Whether the route of a client depends on its ClientHello: only then is one waited for.
+    /// Whether routing this client requires waiting for its ClientHello.
     package func needsHello(of client: IPAddress?) -> Bool {
         guard self.looksAtHello else { return false }
         let first = self.routes.indices.first { self.clients[$0]?.matches(client) != false }

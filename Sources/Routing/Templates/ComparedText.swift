@@ -1,15 +1,15 @@
 import HTTPWire
 
-/// A text of a request as expressions are compared with it, which also knows how the request has it.
+/// Normalized regex input that can be mapped back to the raw request bytes.
 ///
-/// A path is compared without its escapes, and `group%2Fname` is one segment while `group/name` is two: so what a group of an
-/// expression matched goes on as it was sent.
+/// Paths are matched after decoding, but `group%2Fname` is one segment and `group/name` is two. Captures are therefore
+/// forwarded in their raw form.
 struct ComparedText {
     private(set) var bytes: [UInt8] = []
     private var sent: [UInt8] = []
-    /// Where each byte ends in what was sent; nil where both are the same.
+    /// Each byte's end offset in `raw`; nil if the two forms are identical.
     private var ends: [Int]? = []
-    /// The places of text that people read, such as a field's value, which stands in no URI as it is.
+    /// The ranges of plain text, such as header values, that must be escaped before use in a URI.
     private var texts: [Range<Int>] = []
 
     init() {}
@@ -23,34 +23,36 @@ struct ComparedText {
         }
     }
 
-    /// Appends the path of a request; `known`: Its compared form, where that is known and may be another.
+    /// Appends a request path.
+    ///
+    /// `known` is its normalized form, if already computed.
     mutating func append(path: UnsafeRawBufferPointer, comparedAs known: UnsafeRawBufferPointer?) {
         let (compared, ends) = RequestPath.comparedWithEnds(path)
-        // A path with dot segments was resolved before.
+        // The forms differ if dot segments were resolved earlier.
         if let known, !known.elementsEqual(compared) { return self.append(text: known) }
         self.ends?.append(contentsOf: ends.map { $0 + self.sent.count })
         self.bytes += compared
         self.sent += path
     }
 
-    /// Appends what a request has in the same form, or the configuration.
+    /// Appends bytes whose raw and normalized forms are identical.
     mutating func append(_ part: some Collection<UInt8>) {
         self.ends?.append(contentsOf: (0..<part.count).map { self.sent.count + $0 + 1 })
         self.bytes += part
         self.sent += part
     }
 
-    /// Appends text that people read.
+    /// Appends plain text that is not URI-encoded.
     mutating func append(text: some Collection<UInt8>) {
         self.texts.append(self.bytes.count..<(self.bytes.count + text.count))
         self.append(text)
     }
 
-    /// A part of it as it was sent; nil where it has text that stands in no URI as it is.
+    /// The raw form of a range; nil if it overlaps plain text.
     fileprivate func sent(_ place: Range<Int>) -> ArraySlice<UInt8>? {
         guard let ends = self.ends else { return self.bytes[place] }
         guard !self.texts.contains(where: { $0.overlaps(place) }) else { return nil }
-        // What was left out at the end of a path, such as parameters behind its last slash, belongs to what reaches to that end.
+        // Trailing bytes removed by normalization, such as parameters, belong to the range that reaches the end.
         func end(_ count: Int) -> Int {
             count == 0 ? 0 : count == ends.count ? self.sent.count : ends[count - 1]
         }
@@ -59,18 +61,19 @@ struct ComparedText {
     }
 }
 
-/// What the groups of an expression matched; the first is the whole match.
+/// The capture groups of a regex match.
+///
+/// Group 0 is the whole match.
 struct MatchedGroups {
     private let text: ComparedText
     private let places: [Range<Int>]
 
-    /// `places`: Where they lie in the text.
     init(_ places: [Range<Int>], in text: ComparedText) {
         self.text = text
         self.places = places
     }
 
-    /// Calls a closure with what a group matched and what its bytes mean at a place; with nil for nothing.
+    /// Calls `body` with a capture in the form that `target` needs, or with nil if it is empty.
     func with(
         _ index: Int,
         for target: TemplatePlace,

@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Balancing
 
-/// A text of the configuration with values of requests, compiled so that it can be written for each.
+/// A configured string with request variables, compiled for expansion per request.
 package struct CompiledTemplate: Sendable {
     private enum Part: Sendable {
         case text([UInt8])
@@ -12,7 +12,7 @@ package struct CompiledTemplate: Sendable {
     private let place: TemplatePlace
     let needsRequestID: Bool
 
-    /// The template of a text that goes to a place; nil for one without values, which can be used as it is.
+    /// Compiles a template for an escaping context; nil if it has no variables.
     package init?(_ text: String, for place: TemplatePlace) {
         let template = Template(text)
         guard template.hasValues else { return nil }
@@ -22,7 +22,7 @@ package struct CompiledTemplate: Sendable {
         }
         self.parts = template.parts.map { part in
             switch part {
-            // Only templates of the access log have such values.
+            // These variables only occur in access log templates.
             case .logged(_, let fallback): .text(Array(fallback.utf8))
             case .text(let text): .text(Array(text.utf8))
             case .value(let value, let fallback): .value(value, fallback: Array(fallback.utf8))
@@ -30,15 +30,15 @@ package struct CompiledTemplate: Sendable {
         }
     }
 
-    /// Whether it has what the groups of an expression matched.
+    /// Whether the template uses regex capture groups.
     var hasGroups: Bool {
         self.parts.contains { if case .value(.group, _) = $0 { true } else { false } }
     }
 
-    /// Writes the text for a request behind what is there.
+    /// Appends the expanded template to `output`.
     func write(_ values: TemplateValues, to output: inout [UInt8]) { self.write(values, for: self.place, to: &output) }
 
-    /// The same for another place than its own.
+    /// Appends the expanded template, escaped for a different context.
     func write(_ values: TemplateValues, for place: TemplatePlace, to output: inout [UInt8]) {
         for part in self.parts {
             switch part {
@@ -65,7 +65,7 @@ package struct CompiledTemplate: Sendable {
         return String(decoding: output, as: UTF8.self)
     }
 
-    /// The text as expressions are compared with it, which is what ``write(_:to:)`` writes where nothing is escaped.
+    /// Expands the template as regex input, like ``write(_:to:)`` without escaping.
     func compared(_ values: TemplateValues) -> ComparedText {
         var text = ComparedText()
         for part in self.parts {
@@ -85,7 +85,7 @@ package struct CompiledTemplate: Sendable {
         return text
     }
 
-    /// A hash of the text for a request, where the path's groups and the request's ID are empty; nil for an empty text.
+    /// Hashes the expansion, with captures and the request ID left empty; nil if the expansion is empty.
     func key(_ request: RequestView, comparesPath: Bool = false) -> UInt64? {
         var text: [UInt8] = []
         self.write(TemplateValues(request: request, comparesPath: comparesPath), to: &text)

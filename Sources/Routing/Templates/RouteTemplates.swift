@@ -1,24 +1,24 @@
 import ApusConfiguration
 package import HTTPWire
 
-/// The texts of a route that have values of the request, compiled once; nil for routes without such texts.
+/// The compiled templates of a route whose settings use request variables.
 package final class RouteTemplates: Sendable {
     package struct Written {
-        /// Whether the request's values make no valid host, or path: then the request is refused.
+        /// Whether the request must be rejected because the expanded host or path is invalid.
         package var isRefused = false
-        /// The request's changes in place of the route's own; the next properties likewise.
+        /// The expanded request changes, which replace the route's static ones.
         package var requestChanges: RequestChanges?
-        /// The same for what the client sees.
+        /// The expanded response header edits, which replace the route's static ones.
         package var responseChanges: HeadChanges?
-        /// The answer that the route gives in the backend's place.
+        /// The response, if the route generates one itself.
         package var answer: RouteAnswer?
-        /// The request's ID; nil where no text of the route has it.
+        /// The request ID, if any template uses it.
         package var requestID: String?
 
         package init() {}
     }
 
-    /// The route as configured, for all texts without values.
+    /// The configured route, which supplies the settings without variables.
     private let route: Route
     private let requestFields: FieldTemplates?
     private let responseFields: FieldTemplates?
@@ -27,13 +27,13 @@ package final class RouteTemplates: Sendable {
     private let query: QueryRewrite?
     private let body: CompiledTemplate?
     private let headers: [CompiledTemplate?]
-    /// Whether any text names a group of the path's expression.
+    /// Whether any template uses a capture group of the path regex.
     let hasGroups: Bool
-    /// That expression; nil where there is none, or no text needs it.
+    /// The path regex, if a template needs its captures.
     private let expression: RegularExpression?
     package let needsRequestID: Bool
 
-    /// Compiles a route's texts; nil where none has a value, and the query stays.
+    /// Compiles a route's templates; nil if it has no variables and no query rewrite.
     init?(_ route: Route) {
         self.route = route
         self.requestFields = FieldTemplates(route.requestHeaders)
@@ -63,9 +63,9 @@ package final class RouteTemplates: Sendable {
         if all.isEmpty, self.query == nil { return nil }
     }
 
-    /// What the route does to a request.
+    /// Expands the templates for a request.
     ///
-    /// `requestID`: The request's; needed only where ``needsRequestID``.
+    /// `requestID` is used only if ``needsRequestID`` is true.
     package func write(_ request: RequestView, requestID: String) -> Written {
         let groups = self.expression.map { expression in
             let path = ComparedText(path: request.path)
@@ -74,13 +74,15 @@ package final class RouteTemplates: Sendable {
         let values = TemplateValues(request: request, requestID: requestID).with(groups)
         var written = Written()
         if self.needsRequestID { written.requestID = requestID }
-        // Written first, since a refused request's answer has these fields, too.
+        // Expand these first, because a rejection response also gets these headers.
         written.responseChanges = self.responseFields?.changes(values)
         written.isRefused = !self.write(values, into: &written) || request.maps?.budget.leavesHeadUnclear == true
         return written
     }
 
-    /// Writes all but the fields of the answer; false where the values make no host or no path.
+    /// Expands everything except response headers.
+    ///
+    /// Returns false if the host or path is invalid.
     private func write(_ values: TemplateValues, into written: inout Written) -> Bool {
         var host = self.route.rewrite.host
         var path = self.route.rewrite.path
@@ -106,7 +108,7 @@ package final class RouteTemplates: Sendable {
             written.answer = RedirectAnswer(redirect, match: self.route.match, query: query).answer(values.request)
             return written.answer != nil
         case .respond(var fixed):
-            // The answer is for requests for which there is no file.
+            // The fixed response is the fallback for missing files.
             if self.route.files != nil {
                 written.requestChanges = self.requestChanges(values, host: host, path: path, query: query)
             }
@@ -119,7 +121,7 @@ package final class RouteTemplates: Sendable {
         return true
     }
 
-    /// What changes in a request for a backend or for a file; nil where the same does for all requests.
+    /// The changes for a proxied or static file request; nil if they do not depend on the request.
     private func requestChanges(
         _ values: TemplateValues,
         host: String?,
@@ -136,27 +138,29 @@ package final class RouteTemplates: Sendable {
         )
     }
 
-    /// A path, and the query that a map may have behind it.
+    /// Splits off the query that a map value may have appended to a path.
     private static func parts(of text: String) -> (path: String, query: Substring?) {
         guard let mark = text.firstIndex(of: "?") else { return (text, nil) }
         return (String(text[..<mark]), text[text.index(after: mark)...])
     }
 
-    /// A query with the client's behind it, unless the route leaves that out.
+    /// Appends the client's query to `query`, unless the route strips it.
     private func joined(_ query: Substring, _ request: RequestView) -> [UInt8] {
         let sent = request.parser.request.query.slice(of: request.bytes)
         if case .redirect(let redirect) = self.route.target, redirect.stripsQuery { return Array(query.utf8) }
         return sent.isEmpty || query.isEmpty ? Array(query.utf8) + sent : Array(query.utf8) + [UInt8(ascii: "&")] + sent
     }
 
-    /// Whether text can stand in a Host field; a redirect's has no port.
+    /// Whether `text` is a valid Host value.
+    ///
+    /// A redirect's host has no port.
     private static func isHost(_ text: String) -> Bool {
         // An escape may hide a slash.
         !text.utf8.contains(UInt8(ascii: "%")) && Array(text.utf8).withUnsafeBytes { FieldText.isHost($0) }
     }
 }
 
-/// Changes of fields some of which have values of the request.
+/// Header edits in which some values contain request variables.
 struct FieldTemplates: Sendable {
     private enum Line: Sendable {
         case fixed([UInt8])
@@ -166,7 +170,7 @@ struct FieldTemplates: Sendable {
     private let fixed: HeadChanges
     private let lines: [Line]
 
-    /// Compiles changes; nil where no field has a value of the request.
+    /// Compiles the edits; nil if no value contains a variable.
     init?(_ changes: Route.HeaderChanges) {
         var hasTemplates = false
         self.lines = (changes.set + changes.add).map { line in
@@ -180,7 +184,7 @@ struct FieldTemplates: Sendable {
         self.fixed = fixed
     }
 
-    /// The texts that have values.
+    /// The templates that contain variables.
     fileprivate var templates: [CompiledTemplate] {
         self.lines.compactMap { if case .template(_, let template) = $0 { template } else { nil } }
     }
@@ -208,7 +212,7 @@ extension Route.PathChange {
         }
     }
 
-    /// The same change by another text, which begins with one slash.
+    /// A copy with a different replacement, given a leading slash if it lacks one.
     fileprivate func with(_ text: String) -> Self {
         var path = text.hasPrefix("/") ? text : "/" + text
         guard case .prefix = self else { return .whole(path) }
@@ -216,7 +220,7 @@ extension Route.PathChange {
         return .prefix(path)
     }
 
-    /// Whether all readers take it for the same path, which leads only to where the route says.
+    /// Whether the path is unambiguous and cannot escape the route's target.
     fileprivate var isClear: Bool {
         Array(self.text.utf8).withUnsafeBytes { RequestPath.isClear($0) }
     }

@@ -1,26 +1,26 @@
-/// Where a text with values of a request is used, which decides how these are escaped.
+/// The context in which a template is used, which determines how variables are escaped.
 ///
-/// No value can end a line, a string or a tag, name another host, or lead out of a path.
+/// No value can terminate a line, string or tag, change the host, or escape from a path.
 package enum TemplatePlace: Sendable, Equatable {
-    /// A header field's value.
+    /// A header value.
     case field
-    /// The field `Set-Cookie`, where a semicolon would begin another attribute.
+    /// A `Set-Cookie` value, where a semicolon would start another attribute.
     case cookie
-    /// A header field that holds a URI, such as `Location`.
+    /// A header that holds a URI, such as `Location`.
     case uri
     case path
     /// The query of a URI, where an ampersand would begin another parameter.
     case query
     /// A host, which is validated as a whole afterwards.
     case host
-    /// Text that nobody interprets.
+    /// Plain text, with no escaping.
     case text
     /// HTML or XML.
     case markup
     /// The inside of a JSON string.
     case json
 
-    /// The place of a header field's value.
+    /// The context for the value of the named header.
     init(field name: String) {
         guard name.lowercased() != "set-cookie" else {
             self = .cookie
@@ -29,7 +29,7 @@ package enum TemplatePlace: Sendable, Equatable {
         self = ["location", "content-location", "refresh", "link"].contains(name.lowercased()) ? .uri : .field
     }
 
-    /// The place of a body with this media type.
+    /// The context for a body with this media type.
     init(contentType: String) {
         let type = contentType.lowercased().prefix { $0 != ";" }
         if type.contains("html") || type.contains("xml") || type.contains("svg") {
@@ -41,7 +41,7 @@ package enum TemplatePlace: Sendable, Equatable {
         }
     }
 
-    /// Whether what comes from a URI stands there with its escapes, and not as people read it.
+    /// Whether values taken from a URI stay percent-encoded in this context.
     var takesEscapes: Bool {
         switch self {
         case .field, .cookie, .uri, .path, .query: true
@@ -49,27 +49,27 @@ package enum TemplatePlace: Sendable, Equatable {
         }
     }
 
-    /// What a value's bytes mean.
+    /// How a value's bytes are encoded.
     package enum Kind {
-        /// Text as people read it.
+        /// Plain, unencoded text.
         case text
-        /// A path as it was sent, whose escapes stay.
+        /// A raw path whose percent-encoding is preserved.
         case path
         case query
         /// A name or a number that needs no escaping anywhere.
         case word
-        /// Text of a map, which may be a whole URI.
+        /// A map value, which may be a whole URI.
         case reference
     }
 
-    /// Appends text of the configuration, which needs no escaping: where a slash meets a slash, one is left out.
+    /// Appends a configured literal without escaping, merging a double slash at the join.
     func write(configured text: [UInt8], to output: inout [UInt8]) {
         let slash = UInt8(ascii: "/")
         let isSecond = (self == .uri || self == .path) && output.last == slash && text.first == slash
         output += isSecond ? text.dropFirst() : text[...]
     }
 
-    /// Appends a value, escaped for this place.
+    /// Appends a value, escaped for this context.
     func write(_ value: some Sequence<UInt8>, _ kind: Kind, to output: inout [UInt8]) {
         switch self {
         case .field: for byte in value { output.append(byte < 0x20 || byte == 0x7F ? 0x20 : byte) }
@@ -95,7 +95,7 @@ package enum TemplatePlace: Sendable, Equatable {
             return
         }
         var (isFirst, isBeginning) = (true, true)
-        // Before the path, a colon would end a scheme, and an `@` a user's name before another host.
+        // Before the path, `:` could end a scheme and `@` could turn the host into user info.
         var isInPath = self == .path || Self.hasPath(output)
         for byte in value {
             defer { isFirst = false }
@@ -103,13 +103,13 @@ package enum TemplatePlace: Sendable, Equatable {
                 self.writeReference(byte, isFirst: isFirst, to: &output)
                 continue
             }
-            // Many readers take what follows two slashes for a host. Within a path, a backend may have objects with such names.
+            // Many parsers read `//` as the start of a host. Inside a path it may be part of an object name.
             let isSlash = byte == UInt8(ascii: "/")
             let isSecondSlash = isSlash && output.last == byte
             isBeginning = isBeginning && isSlash
             let isJoined = isFirst || output.count == 1 || (self == .uri && (isBeginning || kind == .text))
             if isSecondSlash, kind != .query, isJoined { continue }
-            // A path that was sent has no question mark, but the key of a map may have more than a path.
+            // A raw path never contains `?`, but a map key may include more than the path.
             let isQuery = byte == UInt8(ascii: "?") && self == .path
             let isHidden = isQuery || (isSecondSlash && kind == .query && !(self == .uri && isInPath))
             if !isHidden, Self.isKept(byte, kind, isInPath: isInPath) {
@@ -121,7 +121,9 @@ package enum TemplatePlace: Sendable, Equatable {
         }
     }
 
-    /// Writes a byte that the operator means as it is, unless no URI has it; where a slash meets a slash, one is left out.
+    /// Appends a byte of a map value, escaping it only if URIs forbid it.
+    ///
+    /// Merges a double slash at the join.
     private func writeReference(_ byte: UInt8, isFirst: Bool, to output: inout [UInt8]) {
         if isFirst, byte == UInt8(ascii: "/"), output.last == byte { return }
         if (0x21...0x7E).contains(byte) { output.append(byte) } else { Self.writeEscaped(byte, to: &output) }
@@ -139,10 +141,10 @@ package enum TemplatePlace: Sendable, Equatable {
         if isKept { output.append(byte) } else { self.writeEscaped(byte, to: &output) }
     }
 
-    /// Whether the URI at the end of a text has come to its path, or to its query.
+    /// Whether the URI at the end of `text` has reached its path or query.
     private static func hasPath(_ text: [UInt8]) -> Bool {
         let (slash, ends) = (UInt8(ascii: "/"), [UInt8(ascii: "/"), UInt8(ascii: "?")])
-        // A field may have something before its URI, as `Refresh` and `Link` do.
+        // Headers such as `Refresh` and `Link` have other content before the URI.
         let start = text.lastIndex { [0x0A, 0x20, UInt8(ascii: "<")].contains($0) }.map { $0 + 1 } ?? 0
         guard let first = text[start...].firstIndex(where: ends.contains) else { return false }
         let hasHost = text[first] == slash && text[first...].dropFirst().first == slash
@@ -178,7 +180,7 @@ package enum TemplatePlace: Sendable, Equatable {
     }
 
     private static func writeJSON(_ value: some Sequence<UInt8>, to output: inout [UInt8]) {
-        // Bytes that are no UTF-8 would make the whole text invalid.
+        // Replace invalid UTF-8, which would make the whole document invalid.
         for byte in String(decoding: Array(value), as: UTF8.self).utf8 {
             switch byte {
             case UInt8(ascii: "\""), UInt8(ascii: "\\"): output.append(contentsOf: [UInt8(ascii: "\\"), byte])

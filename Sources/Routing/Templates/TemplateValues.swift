@@ -2,14 +2,16 @@ package import ApusConfiguration
 import Base
 import HTTPWire
 
-/// The values that the names in a route's texts have for one request; it must not outlive the call that it is made for.
+/// Resolves template variables for one request.
+///
+/// Must not outlive the call it is passed to.
 package struct TemplateValues {
     let request: RequestView
-    /// What the groups of the route's expression matched; nil for none.
+    /// The captures of the route's regex, if any.
     private var groups: MatchedGroups?
-    /// The request's ID, the same in all its texts.
+    /// The request ID, shared by all templates.
     private let requestID: String
-    /// Whether the path is given as routes compare it, and not as it was sent.
+    /// Whether the path variable yields the normalized path instead of the raw one.
     private var comparesPath: Bool
 
     package init(request: RequestView, requestID: String = "", comparesPath: Bool = false) {
@@ -18,14 +20,14 @@ package struct TemplateValues {
         self.comparesPath = comparesPath
     }
 
-    /// The same with what the groups of another expression matched.
+    /// A copy with different captures.
     func with(_ groups: MatchedGroups?) -> Self {
         var values = self
         values.groups = groups
         return values
     }
 
-    /// The same for the key of a map: without groups, and with the path as routes compare it.
+    /// A copy for expanding map keys: no captures, and the normalized path.
     var forKey: Self {
         var values = self
         values.groups = nil
@@ -33,9 +35,7 @@ package struct TemplateValues {
         return values
     }
 
-    /// Calls a closure with a value and what its bytes mean; nil for what the request has not.
-    ///
-    /// `place`: Where it is to stand.
+    /// Calls `body` with a variable's value and encoding for use in `context`, or with nil if the request lacks it.
     package func with(
         _ value: Template.Value,
         for place: TemplatePlace = .text,

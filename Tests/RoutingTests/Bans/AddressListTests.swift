@@ -9,7 +9,7 @@ import Testing
     }
 
     @Test(
-        "lists are read as their keepers write them",
+        "common blocklist formats are parsed",
         arguments: [
             "192.0.2.7\n198.51.100.0/24\n198.51.100.0/25\n0.0.0.0/0\n::/0\n",
             "\u{FEFF}; a list\r\n192.0.2.7/32 ; SBL1\r\n198.51.100.0/24 ; SBL2\r\n# 203.0.113.1",
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test(
-        "an error in the place of a list changes nothing",
+        "an error page leaves the list unchanged",
         arguments: ["<html>\nToo many requests\n</html>", #"{"message":"access forbidden"}"#]
     )
     func errors(text: String) throws {

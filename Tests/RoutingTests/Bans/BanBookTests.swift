@@ -7,7 +7,7 @@ import Testing
 @testable import Routing
 
 @Suite struct BanBookTests {
-    /// A node with a rule that bans for a minute after three refusals within ten seconds.
+    /// A node with a rule that bans for a minute after three rejections within ten seconds.
     private struct Member {
         let book = BanBook(node: "a")
         let rule: CountingRule
@@ -31,13 +31,13 @@ import Testing
             }
         }
 
-        /// The second at which the ban ends that holds at a second.
+        /// The end time, in seconds, of the ban that is active at `second`.
         func end(of client: String, at second: UInt64) -> UInt64? {
             IPAddress(client).flatMap { book.record(for: $0, now: second * 1_000) }.map { $0.entry.end / 1_000 }
         }
     }
 
-    @Test("only what the rule names counts, within its time, and not for who is excepted")
+    @Test("only matching offenses within the window count, and exempt clients never do")
     func window() {
         let node = Member()
         node.refuse("192.0.2.1", at: 100, 106, 111)
@@ -49,7 +49,7 @@ import Testing
         #expect(ends == [nil, 169, nil, nil, nil])
     }
 
-    @Test("each ban is twice as long up to the longest, and after a day or an unban the first again")
+    @Test("ban duration doubles up to the maximum and resets after a day or an unban")
     func longerEachTime() throws {
         let node = Member()
         var lengths: [UInt64] = []
@@ -68,7 +68,7 @@ import Testing
         #expect(lengths == [60, 120, 200, 200, 60, 120, 60])
     }
 
-    @Test("offenses at several nodes add up, also where the last comes by a member's news")
+    @Test("offenses add up across nodes, even if the last one is reported by a member")
     func overAllNodes() {
         let nodes = (0..<4).map { _ in Member() }
         for node in nodes.prefix(3) { node.refuse("2001:db8::\(Int.random(in: 1...999))", at: 100) }
@@ -80,7 +80,7 @@ import Testing
         #expect(nodes[0].end(of: "2001:db8:0:1::1", at: 101) == nil)
     }
 
-    @Test("a ban of a network goes before the limit of an address in it")
+    @Test("a network ban takes precedence over a limit on an address in it")
     func networks() throws {
         let book = BanBook(node: "a")
         for (text, limit) in [
@@ -98,7 +98,7 @@ import Testing
         )
     }
 
-    @Test("a flood of clients takes bounded memory, and does not hide one who offends often")
+    @Test("a flood of clients uses bounded memory and does not evict a frequent offender")
     func flood() {
         var (counts, one) = (OffenseCounts(), Offenses())
         let rule = Member().rule

@@ -8,7 +8,7 @@ import Testing
         "a", "b", "=", "&", "+", "%", "%61", "%3D", "%26", "%2", "%zz", "%C3%A4", "é", ";", " ", "a=", "&a=1&",
     ]
 
-    /// A text without `+` and escapes; nil where an escape is broken.
+    /// Form-decodes a string; nil for an invalid escape.
     private static func decoded(_ text: Substring.UTF8View) -> [UInt8]? {
         var bytes: [UInt8] = []
         var rest = Array(text)[...]
@@ -25,7 +25,7 @@ import Testing
         return bytes
     }
 
-    /// Names and values as they were written, without empty parts.
+    /// The raw names and values, skipping empty pairs.
     private static func pairs(_ text: String) -> [(name: Substring.UTF8View, value: Substring.UTF8View)] {
         text.utf8.split(separator: UInt8(ascii: "&")).map { pair in
             let name = pair.prefix { $0 != UInt8(ascii: "=") }

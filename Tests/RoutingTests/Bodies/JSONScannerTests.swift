@@ -6,13 +6,13 @@ import Testing
 @testable import Routing
 
 @Suite struct JSONScannerTests {
-    /// What a document has at a pointer, in a form that is easy to compare.
+    /// The value at a pointer, formatted for comparison.
     private func find(_ pointer: String, in text: String) -> String {
         let tokens = pointer.split(separator: "/", omittingEmptySubsequences: false).dropFirst().map(String.init)
         return self.find([tokens: 0], in: text)[0]
     }
 
-    /// The same for all pointers that have numbers.
+    /// The values at several indexed pointers.
     private func find(
         _ pointers: [[String]: Int],
         in text: String,
@@ -31,12 +31,12 @@ import Testing
         }
     }
 
-    /// Pointers that lead somewhere in the documents below.
+    /// Pointers that can match in the generated documents.
     private static let pointers = ["", "a", "a/b", "a/b/0", "a/1", "a/1/b", "b", "1", "c/a", "01"].map { text in
         text.split(separator: "/").map(String.init)
     }
 
-    /// A document in which names occur twice now and then.
+    /// A random document with occasional duplicate keys.
     private static func document(_ maker: inout InputMaker, depth: Int = 0) -> String {
         let values = (0..<maker.below(4)).map { _ in depth > 3 ? "7" : self.document(&maker, depth: depth + 1) }
         switch maker.below(4) {
@@ -64,7 +64,7 @@ import Testing
                     "/\(pointer.joined(separator: "/")) in \(text)"
                 )
             }
-            // One pointer alone is found as among others.
+            // A pointer gives the same result alone as in a set.
             let pointer = maker.element(pointers)
             try #require(self.find([pointer: 0], in: text)[0] == found[numbers[pointer] ?? 0], "\(text)")
         }

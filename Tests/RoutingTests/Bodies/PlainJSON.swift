@@ -1,4 +1,4 @@
-/// A slow and simple reader of JSON (RFC 8259) that builds all of a document.
+/// A simple reference JSON parser (RFC 8259) that builds the whole document.
 indirect enum PlainJSON {
     case object([(name: [UInt8], value: PlainJSON)])
     case array([PlainJSON])
@@ -7,7 +7,7 @@ indirect enum PlainJSON {
 
     private struct Malformed: Error {}
 
-    /// Nil for what is no document.
+    /// Returns nil for invalid JSON.
     init?(_ document: [UInt8]) {
         var rest = document[...]
         guard let value = try? Self.value(&rest) else { return nil }
@@ -16,7 +16,7 @@ indirect enum PlainJSON {
         self = value
     }
 
-    /// What is at a pointer, in the words of ``JSONScannerTests``.
+    /// The value at a pointer, formatted as in ``JSONScannerTests``.
     func find(_ tokens: ArraySlice<String>) -> String {
         guard let token = tokens.first else {
             switch self {
@@ -65,7 +65,7 @@ indirect enum PlainJSON {
         if rest.first == UInt8(ascii: "\"") { return .string(try self.string(&rest)) }
         for word in ["true", "false", "null"] where self.take(word, &rest) { return .literal(Array(word.utf8)) }
         let number = rest.prefix { "+-.0123456789eE".utf8.contains($0) }
-        // An expression says what a number is.
+        // Match the number grammar with a regex.
         let form = #/-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+\-]?[0-9]+)?/#
         guard String(decoding: number, as: UTF8.self).wholeMatch(of: form) != nil else { throw Malformed() }
         rest = rest.dropFirst(number.count)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Routing
 
-/// What an expression finds does not depend on the bytes that are compared before it is tried.
+/// The literal prefix optimization never changes a match result.
 @Suite struct LiteralBeginningTrials {
     private static let pieces = [
         "a", "b", "/", "é", " ", "\\.", "\\/", ".", "*", "?", "+", "{2}", "{", "}", "]", "[ab]", "(a)", "(b|/)?", "|",
@@ -15,7 +15,7 @@ import Testing
         try await tryInputs(2_000) { maker in
             let start = maker.element(["^", "^", "^/a", "^a", "", "a", "(?i)a"])
             let pattern = start + maker.text(of: Self.pieces, below: 6)
-            // Nothing is known of the beginning of a group.
+            // Wrapping the pattern in a group disables the optimization.
             let grouped = "(?:\(pattern))"
             for searches in [false, true] {
                 guard let plain = try? RegularExpression(pattern, searches: searches),

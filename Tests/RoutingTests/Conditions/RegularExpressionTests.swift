@@ -4,7 +4,7 @@ import Testing
 @testable import Routing
 
 @Suite struct RegularExpressionTests {
-    /// Nil where it would cost too much to tell.
+    /// Matches a value; nil if the match is aborted.
     private func matches(_ pattern: String, _ value: String) throws -> Bool? {
         let expression = try RegularExpression(pattern)
         return withBytes(value) { expression.matches($0, within: ScanBudget()) }
@@ -34,15 +34,15 @@ import Testing
 
     @Test(arguments: ["(a+)+b", "(a|aa)+b", "(a|a)*b", "(.*)*b", "(?:a?){40}a{40}b", "((a*)*)*b", "(a*)*\\1b"])
     func backtracking_without_end_is_given_up(pattern: String) throws {
-        // Without a limit each of these takes longer than anybody would wait. The value has the `b`, without which
-        // PCRE2 would not even begin.
+        // Without a limit these would effectively never finish. The value contains `b`, or PCRE2 would fail
+        // immediately.
         for count in [40, 5_000] {
             #expect(try self.matches(pattern, String(repeating: "a", count: count) + "bc") != true)
         }
     }
 
     @Test func a_match_that_needs_more_steps_than_the_limit_is_unclear() throws {
-        // The second alternative matches, after some ten thousand or a million ways through the first.
+        // The second alternative matches after ten thousand to a million attempts at the first.
         let pattern = "(?:a|aa)+b|a*bc"
         #expect(try self.matches(pattern, String(repeating: "a", count: 10) + "bc") == true)
         #expect(try self.matches(pattern, String(repeating: "a", count: 28) + "bc") == nil)
@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test(arguments: [
-        // A group in the middle, one at the end, and several at the end that took no part.
+        // Unmatched groups in the middle and at the end.
         ("/api(/v1)?/(.*)", "/api/x", ["/api/x", "", "x"]), ("/(a)(b)?", "/a", ["/a", "a", ""]),
         ("/(a)|/(b)|/(c)(d)?", "/a", ["/a", "a", "", "", ""]), ("/(a)|/(b)|/(c)(d)?", "/c", ["/c", "", "", "c", ""]),
         ("/api(/v1)?/(.*)", "/api/v1/x", ["/api/v1/x", "/v1", "x"]), ("/(a)(b)?", "/c", []), ("(x)?", "", ["", ""]),
@@ -134,7 +134,7 @@ import Testing
         #expect(withBytes(value) { expression.matches($0, within: budget) } == false)
     }
 
-    /// With 7 letters a few steps decide each search, with 18 they do not.
+    /// With 7 letters the short search suffices; with 18 it does not.
     @Test(arguments: [7, 18])
     func many_searches_of_one_request_cost_no_more_than_a_few(letters: Int) throws {
         let expression = try RegularExpression("(?:a|aa)+b", searches: true)
@@ -164,7 +164,7 @@ import Testing
             number += 1
         }
         #expect(try dropped == nil && RegularExpression.shared("/kept/.*") === kept)
-        // Swift takes these two texts for equal.
+        // Swift considers these two strings equal.
         #expect(try RegularExpression.shared("\u{E9}") !== RegularExpression.shared("e\u{301}"))
     }
 }

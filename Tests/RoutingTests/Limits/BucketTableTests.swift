@@ -6,7 +6,7 @@ import Testing
 @testable import Routing
 
 @Suite struct BucketTableTests {
-    /// Ten a second, five at once.
+    /// Ten per second, with a burst of five.
     private let bucket = TokenBucket(RateLimit(requests: 10, period: .seconds(1), burst: 5, key: nil))
     private let now: UInt64 = 1 << 50
 
@@ -21,7 +21,7 @@ import Testing
         let table = BucketTable(sets: 512)
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now) == 5) }
         for key in 0..<100 { #expect(self.drain(table, self.hash(key), at: self.now + 200_000_000) == 2) }
-        // Nobody's mark is a key like any other.
+        // Key 0, which marks free entries, works like any other.
         #expect(self.drain(table, 0, at: self.now) == 5 && self.drain(table, 0, at: self.now) == 0)
     }
 
@@ -39,7 +39,7 @@ import Testing
     @Test func a_bucket_that_is_full_again_gives_way_without_loss() {
         let table = BucketTable(sets: 1)
         for round in 0..<100 {
-            // Eight at a time is all that there is room for; after half a second all are full.
+            // The table holds eight buckets, and all refill within half a second.
             let time = self.now + UInt64(round) * 500_000_000
             for key in 0..<8 { #expect(self.drain(table, self.hash(8 * round + key), at: time) == 5) }
             for key in 0..<8 { #expect(self.drain(table, self.hash(8 * round + key), at: time) == 0) }
@@ -67,7 +67,7 @@ import Testing
         #expect(self.drain(table, 7, at: self.now) == 2)
         table.charge(1_000_000_000, key: 7, now: self.now)
         #expect(table.take(from: self.bucket, key: 7, now: self.now) == 1_100_000_000)
-        // Whatever is claimed, a week is the most that counts.
+        // Reported consumption is capped at one week.
         for _ in 0..<3 { table.charge(.max, key: 7, now: self.now) }
         #expect(self.drain(table, 7, at: self.now + 7 * 86_400 * 1_000_000_000) == 5)
     }
@@ -82,7 +82,7 @@ import Testing
         let told = table.takeUntold(atMost: 9, now: self.now + 100_000_000)
         #expect(told.map(\.key) == [2, 3] && told.map(\.nanoseconds) == [200_000_000, 300_000_000])
         #expect(table.takeUntold(atMost: 9, now: self.now + 100_000_000).isEmpty)
-        // What others told is not told on.
+        // Remote consumption is not reported again.
         table.charge(1_000_000_000, key: 5, now: self.now)
         #expect(table.takeUntold(atMost: 9, now: self.now).isEmpty)
     }
@@ -97,7 +97,7 @@ import Testing
         for _ in 0..<5 {
             let part = table.takeUntold(atMost: 4, now: self.now)
             #expect(part.count == 4)
-            // Those come first of which most was taken.
+            // The most used buckets are reported first.
             let most = part.map(\.nanoseconds).max() ?? 0
             #expect(most <= last)
             last = part.map(\.nanoseconds).min() ?? 0

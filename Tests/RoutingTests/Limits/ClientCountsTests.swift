@@ -6,10 +6,10 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite("Connections that each client has at a time") struct ClientCountsTests {
+@Suite("Concurrent connections per client") struct ClientCountsTests {
     private static let key: UInt64 = 7 << 60
 
-    /// A node's table in a cluster of so many nodes.
+    /// One node's table in a cluster of `nodes`.
     private func table(of nodes: Int) -> ClientCounts {
         let table = ClientCounts()
         table.share(among: nodes)
@@ -20,7 +20,7 @@ import Testing
         .init(key: key, count: count, asks: asks)
     }
 
-    @Test("a client gets in again when one of its connections has ended, and nobody is remembered who has none")
+    @Test("releasing a connection admits another, and idle clients are removed")
     func alone() {
         let table = ClientCounts()
         #expect((0..<4).map { _ in table.enter(Self.key, limit: 3) } == [true, true, true, false])
@@ -33,13 +33,13 @@ import Testing
         #expect(table.reports(atMost: 9).isEmpty)
     }
 
-    @Test("what others have counts as long as they say so, and goes with them")
+    @Test("remote counts apply until updated or until their node leaves")
     func others() {
         let table = self.table(of: 3)
         table.receive([self.report(2)], from: "b")
         table.receive([self.report(1)], from: "c")
         #expect(table.enter(Self.key, limit: 4) && !table.enter(Self.key, limit: 4))
-        // The same again changes nothing.
+        // Repeating a report changes nothing.
         table.receive([self.report(2)], from: "b")
         #expect(!table.enter(Self.key, limit: 4))
         table.receive([self.report(0)], from: "c")
@@ -52,7 +52,7 @@ import Testing
         #expect(table.clientCount == 0)
     }
 
-    @Test("others are told of a client from half of a node's share on, or when they ask")
+    @Test("a client is reported from half of a node's share, or on request")
     func reports() {
         let table = self.table(of: 2)
         for _ in 0..<4 { _ = table.enter(Self.key, limit: 20) }
@@ -70,7 +70,7 @@ import Testing
         #expect(table.reports(atMost: 9) == [self.report(4)])
     }
 
-    @Test("when there are too many to tell of, those with the most connections are told")
+    @Test("a truncated report keeps the clients with the most connections")
     func bounded() {
         let table = self.table(of: 2)
         for client in 1...9 as ClosedRange<UInt64> {
@@ -79,7 +79,7 @@ import Testing
         #expect(table.reports(atMost: 3).map(\.count) == [7, 8, 9])
     }
 
-    @Test("a limit has counts of its own, which stay when it changes; some clients have none")
+    @Test("counts are per limit, survive a limit change, and skip exempt clients")
     func limiter() throws {
         let counts = ClientCounts()
         let maker = RateLimiterMaker(listener: "web", table: BucketTable(sets: 1), clients: counts)
@@ -104,7 +104,7 @@ import Testing
         #expect(try !enters(1, "192.0.2.2", "x-key: a", key: .header("x-key")))
     }
 
-    @Test("connections of tcp listeners are refused by rate first, and requests are none")
+    @Test("TCP listeners check the rate first, and HTTP listeners have no connection limits")
     func arrivals() throws {
         let yaml = """
             listeners:

@@ -9,7 +9,7 @@ import Testing
 @Suite struct RateLimiterTests {
     private let table = BucketTable(sets: 16)
 
-    /// One request an hour, so that each key has one.
+    /// A limiter that allows each key one request per hour.
     private func limiter(_ key: Pool.HashKey?, owner: String = "web", hours: Int = 1) -> RateLimiter {
         RateLimiter(
             RateLimit(requests: 1, period: .seconds(hours * 3_600), burst: 1, key: key),
@@ -40,7 +40,7 @@ import Testing
             "2001:db8:0:1::1",
         ]
         let passed = try clients.map { try self.passes(limiter, from: $0) }
-        // A network of IPv6 is one client's.
+        // An IPv6 /64 counts as one client.
         #expect(passed == [true, false, false, true, true, false, true])
     }
 

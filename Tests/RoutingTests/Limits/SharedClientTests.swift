@@ -5,38 +5,37 @@ import Testing
 
 @testable import Routing
 
-/// What one client has at all nodes of a cluster, on a virtual clock: at most 20 connections of a second each, told every 100 ms.
-@Suite("Connections of one client at the nodes of a cluster") struct SharedClientTests {
+/// Simulates a cluster-wide limit of 20 one-second connections, with reports every 100 ms.
+@Suite("Cluster-wide client connection limits") struct SharedClientTests {
     private static let limit = 20
 
     /// One run of five minutes.
     struct Run: CustomTestStringConvertible {
         var nodes: Int
-        /// How many connections the client would have without a limit, as a multiple of it.
+        /// The offered load, as a multiple of the limit.
         var load: Double
-        /// Part of the reports that get lost.
+        /// The fraction of reports lost.
         var loss = 0.0
 
         var testDescription: String { "\(self.nodes) nodes, load \(self.load), loss \(self.loss)" }
     }
 
-    /// What came of a run.
     struct Outcome {
-        /// The most connections at a time.
+        /// The peak number of concurrent connections.
         var most = 0
-        /// Connections at a time on the mean.
+        /// The mean number of concurrent connections.
         var mean = 0.0
-        /// Connections that were refused though the client had fewer than the limit, in parts of all.
+        /// The fraction of connections rejected while the client was under the limit.
         var unjust = 0.0
     }
 
-    /// A node with what it has told and not taken back.
+    /// A node and its outstanding reports.
     private final class Node {
         let counts = ClientCounts()
         var told: Set<UInt64> = []
         var reportAt = 0.0
 
-        /// What is sent: 0 for what was told before and matters no more.
+        /// The next report, with count 0 for clients that no longer need one.
         func report() -> [ClientCounts.Report] {
             let reports = self.counts.reports(atMost: 64)
             let gone = self.told.subtracting(reports.map(\.key))
@@ -59,7 +58,7 @@ import Testing
         var (time, came, unjust) = (0.0, 0, 0)
         while time < 300 {
             let next = time - log(unit()) / (Double(Self.limit) * run.load)
-            // Reports and ends that come before the connection, in their order.
+            // Process the reports and disconnects that precede this connection, in order.
             while true {
                 let report = nodes.indices.min { nodes[$0].reportAt < nodes[$1].reportAt } ?? 0
                 let end = open.indices.min { open[$0].end < open[$1].end }
@@ -92,7 +91,7 @@ import Testing
     }
 
     @Test(
-        "a client far above its limit exceeds it by what comes between two reports",
+        "overshoot is bounded by the arrivals between two reports",
         arguments: [
             Run(nodes: 1, load: 5), Run(nodes: 2, load: 2), Run(nodes: 3, load: 5), Run(nodes: 10, load: 5),
             Run(nodes: 3, load: 5, loss: 0.1),
@@ -104,7 +103,7 @@ import Testing
         #expect(outcome.mean > 0.8 * Double(Self.limit) && outcome.mean < 1.2 * Double(Self.limit))
     }
 
-    @Test("one well below it is not refused", arguments: [Run(nodes: 3, load: 0.3), Run(nodes: 10, load: 0.3)])
+    @Test("a client well below its limit is never rejected", arguments: [Run(nodes: 3, load: 0.3), Run(nodes: 10, load: 0.3)])
     func below(run: Run) {
         #expect(self.outcome(of: run).unjust == 0)
     }

@@ -6,24 +6,24 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-/// What the nodes of a cluster let through together, on a virtual clock: 100 requests a second, told every 100 ms.
+/// Simulates a cluster-wide limit of 100 requests per second, with reports every 100 ms.
 @Suite struct SharedRateTests {
     /// One run of a minute.
     struct Run: CustomTestStringConvertible {
         var nodes: Int
-        /// Requests that come, as a multiple of the limit.
+        /// The offered load, as a multiple of the limit.
         var load: Double
         var burst = 100
-        /// Part of the reports that get lost.
+        /// The fraction of reports lost.
         var loss = 0.0
-        /// Part of the requests that come to the first node, beyond its even share.
+        /// The fraction of requests sent to the first node on top of its even share.
         var skew = 0.0
 
         var testDescription: String {
             "\(self.nodes) nodes, load \(self.load), burst \(self.burst), loss \(self.loss), skew \(self.skew)"
         }
 
-        /// Requests that got through, in parts of the limit's number and of all that came.
+        /// The admitted requests, as a fraction of the limit and of all requests.
         func measure(seed: UInt64 = 1) -> (ofLimit: Double, ofRequests: Double) {
             let seconds = 60.0
             let bucket = TokenBucket(RateLimit(requests: 100, period: .seconds(1), burst: self.burst, key: nil))
@@ -55,7 +55,7 @@ import Testing
     }
 
     @Test(
-        "whatever comes, a cluster lets through what one node would",
+        "a cluster admits the same rate as a single node under any load",
         arguments: [
             Run(nodes: 1, load: 5), Run(nodes: 3, load: 5), Run(nodes: 10, load: 5), Run(nodes: 10, load: 1.2),
             Run(nodes: 10, load: 50), Run(nodes: 10, load: 5, burst: 10), Run(nodes: 10, load: 5, skew: 0.9),
@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test(
-        "a client below its limit is not refused, wherever its requests go",
+        "a client below its limit is not rejected, wherever its requests go",
         arguments: [Run(nodes: 3, load: 0.8), Run(nodes: 10, load: 0.8), Run(nodes: 10, load: 0.8, skew: 1)]
     )
     func belowTheLimit(run: Run) {
@@ -75,7 +75,7 @@ import Testing
         #expect(ofRequests == 1)
     }
 
-    @Test("what is lost of the reports is about what gets through beyond the limit")
+    @Test("overshoot is roughly proportional to report loss")
     func loss() {
         let ofLimit = Run(nodes: 10, load: 5, loss: 0.1).measure().ofLimit
         #expect(ofLimit > 1 && ofLimit < 1.13, "\(ofLimit) of the limit")

@@ -27,7 +27,7 @@ import Testing
         #expect(take(start + 40_000_000) == 60_000_000)
         #expect(take(start + 100_000_000) == nil)
         #expect(take(start + 100_000_000) == 100_000_000)
-        // After a long pause it is full, and no fuller than that.
+        // After a long idle period the bucket holds exactly one burst.
         #expect((0..<4).map { _ in take(start * 10) } == [nil, nil, nil, 100_000_000])
     }
 
@@ -39,7 +39,7 @@ import Testing
         }
         #expect(fullAt == 1 << 60 + 86_400 * 1_000_000_000)
         #expect(self.bucket(1_000_000).interval == 1_000)
-        // Three do not divide a second evenly: there must be room for all three.
+        // A second does not divide evenly by three, but all three tokens must fit.
         let uneven = self.bucket(3)
         var moment: UInt64 = 7
         for _ in 0..<3 {
@@ -51,11 +51,11 @@ import Testing
         }
     }
 
-    /// Against tokens that are counted, in units of a thousandth.
+    /// Compares the bucket with a model that counts tokens.
     @Test(arguments: 0..<30)
     func it_does_what_counted_tokens_do(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
-        // A token comes in whole milliseconds, so that the model can be exact.
+        // Use whole-millisecond intervals so that the model is exact.
         let milliseconds = 1 + random.below(50)
         let burst = 1 + random.below(20)
         let bucket = TokenBucket(

@@ -9,7 +9,7 @@ import Testing
         try MapIndex(try MapLines.entries(of: Array(lines.utf8)), kind, ignoresCase: ignoresCase)
     }
 
-    /// What a table has for some keys; `-` for nothing.
+    /// The values for some keys, with `-` for no match.
     private func found(_ index: MapIndex, _ keys: String...) -> [String] {
         let budget = ScanBudget()
         return keys.map { key in
@@ -66,11 +66,11 @@ import Testing
     }
 
     @Test(arguments: [
-        ("a 1\nb\n", ValueMap.Kind.exact, #"2: "b" has no value; write it behind the key"#),
-        ("10.0.0.0/33 1", .networks, #"1: "10.0.0.0/33" is no network; "#),
-        ("a*b 1", .hosts, #"1: "a*b" is no host; "#),
-        ("\n( 1", .regex, #"2: "(" is no regular expression (PCRE2): "#),
-        ("a ${map:b}", .exact, #"1: "a" names the map b; only values in the configuration can"#),
+        ("a 1\nb\n", ValueMap.Kind.exact, #"2: "b" has no value; add one after the key"#),
+        ("10.0.0.0/33 1", .networks, #"1: "10.0.0.0/33" is not a valid network; "#),
+        ("a*b 1", .hosts, #"1: "a*b" is not a valid host; "#),
+        ("\n( 1", .regex, #"2: "(" is not a valid regex (PCRE2): "#),
+        ("a ${map:b}", .exact, #"1: "a" references the map b; only inline values may reference maps"#),
         ("a b\u{1}", .exact, #"1: "a" has a value with control characters; remove them"#),
     ])
     func what_is_wrong_has_its_line(text: String, kind: ValueMap.Kind, told: String) {

@@ -8,7 +8,7 @@ import Testing
 @testable import Routing
 
 @Suite struct ValueMapsTests {
-    /// The maps of a configuration's lines.
+    /// Compiles maps from configuration lines.
     private func maps(_ lines: String) throws -> LoopMaps {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
@@ -74,16 +74,16 @@ import Testing
         #expect(try location("/b") == "/%C3%A9")
         #expect(try location("/go/a%20b%3C?x") == "https://other.example/a%20b%3C")
         #expect(try location("/go/group%2fname;v=1/b:c@d") == "https://other.example/group%2fname;v=1/b:c@d")
-        // The same key, which another request has written differently.
+        // The same key, spelled differently by another request.
         #expect(try location("/go/group/name/b:c@d") == "https://other.example/group/name/b:c@d")
         #expect(try self.text("/x${map:target}", for: .markup, by: maps, path: "/go/%3Cb%3E").hasSuffix("/&lt;b&gt;"))
     }
 
-    /// Routes, texts and limits ask for the same key in one request.
+    /// Routes, templates and limits look up the same key within one request.
     @Test func expressions_are_searched_once_for_a_key() throws {
         let maps = try self.maps(#"      new: {key: "${path}", regex: {"^/user/([0-9]+)": "/u/${1}"}, default: none}"#)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
-        // Nothing is left for another search.
+        // Exhaust the budget so that only a cached result can succeed.
         maps.budget.renew(used: 1 << 40)
         #expect(try self.text("${map:new}", by: maps, path: "/user/12") == "/u/12")
         #expect(!maps.budget.leavesHeadUnclear)
@@ -125,7 +125,7 @@ import Testing
             )
         }
         #expect(keys[0] == nil && keys[1] != nil && keys[2] != nil && keys[1] != keys[2])
-        // Whoever makes the search too costly is limited all the same.
+        // A client that makes the lookup too expensive is still limited.
         maps.budget.leavesHeadUnclear = true
         let client = RequestClient(address: IPAddress("10.1.2.3"), port: 1)
         let found = Sample.withRequest { key.value(of: RequestView($0, $1, client: client, maps: maps)) }

@@ -8,7 +8,7 @@ import Testing
 
 @Suite struct ProvenFieldsTests {
     private static let names = FieldNames(["x-user", "x-roles"])
-    /// Before and after a proof that has brought a user and no roles.
+    /// The state before and after an authentication that sets a user but no roles.
     private let before = ProvenFields(names)
     private var after: ProvenFields {
         ProvenFields(
@@ -70,7 +70,7 @@ import Testing
         }
         #expect(try waits(.header("x-user")))
         #expect(try waits(.template("${path}${header:x_roles}")))
-        // The same limit goes by the user in an office, and by the address elsewhere.
+        // The limit is keyed by user in the office network and by address elsewhere.
         #expect(try waits(.template("${map:who}"), from: "10.1.2.3"))
         #expect(try !waits(.template("${map:who}"), from: "192.0.2.1"))
     }

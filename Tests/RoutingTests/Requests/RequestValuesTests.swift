@@ -63,7 +63,7 @@ import Testing
             try key("a.example", "Cookie: id=2"), try key("a.example", "X: y", "Cookie: x=y; id=1"),
         ]
         #expect(Set(keys).count == 3 && keys[0] == keys[3])
-        // Without any of the values it is the client's address that counts.
+        // If all variables are empty, the client address is used.
         let client = RequestClient(address: IPAddress("192.0.2.1"), port: 1)
         let other = HashSource(.template("${header:x-user}"))
         let found = Sample.withRequest { other.key(RequestView($0, $1, client: client)) }

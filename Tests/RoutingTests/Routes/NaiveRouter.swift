@@ -5,12 +5,12 @@ import TestSupport
 @testable import ApusConfiguration
 @testable import Routing
 
-/// A request as its author thinks of it, from which the bytes are made.
+/// A structured test request from which the bytes are generated.
 struct PlainRequest {
     var method = "GET"
     /// Lower case, without port.
     var host = "example.com"
-    /// The host as it is written: with a port, a final dot or other letters.
+    /// The raw host, possibly with a port, a trailing dot or different case.
     var writtenHost: String?
     var path = "/"
     var query: [(name: String, value: String?)] = []
@@ -29,7 +29,7 @@ struct PlainRequest {
     }
 }
 
-/// Routes as the manual describes them, tried one after another: no tables, no bytes.
+/// A reference router that tries routes sequentially, as the manual describes.
 enum NaiveRouter {
     static func pool(_ routes: [Route], for request: PlainRequest) -> Int? {
         routes.first { self.matches($0.match, request) }?.plainPool
@@ -78,7 +78,7 @@ enum NaiveRouter {
         }
     }
 
-    /// A path of ``RouteGenerator`` as it is compared: without the one escape that it knows, and with single slashes.
+    /// Normalizes a ``RouteGenerator`` path by decoding its one escape and merging slashes.
     private static func compared(_ path: String) -> String {
         var path = path.replacing("%20", with: " ")
         while path.contains("//") { path = path.replacing("//", with: "/") }

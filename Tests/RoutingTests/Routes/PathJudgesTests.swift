@@ -9,14 +9,14 @@ import Testing
     private static let service = Route.AuthenticationMethod.service(.init(pool: 0, path: "/", copiedHeaders: []))
     private static let byPath = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .path)
 
-    /// A route to one pool with something more.
+    /// A route to one pool, with a modification.
     private static func route(_ change: (inout Route) -> Void) -> Route {
         var route = Route(ofAllTo: 0)
         change(&route)
         return route
     }
 
-    /// Where a request goes whose path has dot segments: only where somebody decides by the path they are resolved first.
+    /// Routes a path with dot segments, which need resolving only if a decision depends on the path.
     private func target(_ routes: [Route], countsPaths: Bool = false) throws -> RouteTarget? {
         let router = try Router(routes, countsPaths: countsPaths)
         return Sample.withRequest(line: "GET /x/../a HTTP/1.1") { parser, bytes in
@@ -25,7 +25,7 @@ import Testing
     }
 
     @Test(
-        "who decides by the path, or may do so",
+        "routes that may depend on the path resolve dot segments",
         arguments: [
             Self.route { $0.authentication = Self.service },
             Self.route { $0.authentication = .password(.init(users: ["a": "b"])) },
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test(
-        "who does not",
+        "other routes leave dot segments alone",
         arguments: [
             Self.route { $0.authentication = .open(hiding: ["x"]) },
             Self.route { $0.rateLimit = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .clientIP) },
@@ -56,7 +56,7 @@ import Testing
         #expect(try self.target([Route(ofAllTo: 1)]) == .pool(1))
     }
 
-    @Test("a listener's own limits count, too")
+    @Test("a listener limit keyed by path also resolves dot segments")
     func listener() throws {
         #expect(try self.target([Route(ofAllTo: 1)], countsPaths: true) == .unresolved)
     }

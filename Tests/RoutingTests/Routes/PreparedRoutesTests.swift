@@ -3,7 +3,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-@Suite("What routes have in common")
+@Suite("Shared route settings")
 struct PreparedRoutesTests {
     private let options = CopyOnWrite(
         Route.Options(requestHeaders: .init(set: [.init(name: "x-real-ip", value: "${client_ip}")]))
@@ -20,7 +20,7 @@ struct PreparedRoutesTests {
         return route
     }
 
-    @Test("routes for other hosts, paths and pools share their texts and settings, and lead to their own pools")
+    @Test("routes that differ only in host, path and pool share templates and settings")
     func shared() throws {
         let actions = try Router([route(0), route(1)]).groups[0].actions
         #expect(actions[0].templates != nil && actions[0].templates === actions[1].templates)
@@ -28,7 +28,7 @@ struct PreparedRoutesTests {
         #expect(actions.map { if case .pool(let pool) = $0.target { pool } else { -1 } } == [0, 1])
     }
 
-    @Test("routes that use what their paths match have their own")
+    @Test("routes that use the matched path do not share settings")
     func paths() throws {
         let changes: [(inout Route) -> Void] = [
             { $0.rewrite.path = .prefix("/b") }, { $0.requestHeaders.set[0].value = "${1}" },
@@ -41,7 +41,7 @@ struct PreparedRoutesTests {
         }
     }
 
-    @Test("any other difference gives a route its own")
+    @Test("any other difference prevents sharing")
     func apart() throws {
         let changes: [(inout Route) -> Void] = [
             { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },

@@ -21,7 +21,7 @@ import Testing
         try self.compare(generator.routes(600), &generator, requests: 120)
     }
 
-    /// A host has no copies of the routes that it shares with others.
+    /// Shared routes are not copied for each host.
     @Test func tables_grow_with_routes_and_hosts_and_not_with_their_product() throws {
         let paths = (0..<300).map { Route(match: Route.Match(path: .prefix(normalizing: "/p\($0)")), pool: $0) }
         let hosts = (0..<300).map { Route(match: Route.Match(hosts: [.exact("h\($0).a.test")]), pool: $0) }

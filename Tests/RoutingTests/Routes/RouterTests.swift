@@ -16,7 +16,7 @@ import Testing
         fields: [String] = []
     ) throws -> Int? {
         let routes = matches.enumerated().map { Route(match: $0.element, pool: $0.offset) }
-        // The same routes behind many that do not match, so that the tables have to find them.
+        // Put many non-matching routes first, so that the index is used.
         let others = (0..<20).map { Route(match: Match(path: .exact("/none/\($0)"), methods: ["NONE"]), pool: -1 - $0) }
         let walked = try Router(routes)
         let looked = try Router(others + routes)
@@ -208,7 +208,7 @@ import Testing
         (.prefix("a "), "/?b=x&b=a%20b", true), (.prefix("b"), "/?b=a%20b", false),
         (.regex("a b?"), "/?b=0&b=a+", true), (.regex("a b?"), "/?b=xa+", false),
         (.present(false), "/?%62", false), (.present(true), "/?%62", true), (.present(false), "/?c&c", true),
-        // A value written as it stands in URLs means the same.
+        // A percent-encoded configured value is equivalent.
         (.exact("%31"), "/?b=%31", true), (.exact("a%20b"), "/?b=a+b", true), (.prefix("a+"), "/?b=a+b", true),
         (.regex("a%20b"), "/?b=a%20b", true), (.regex("c\\+"), "/?b=c+", true),
     ])
@@ -251,7 +251,7 @@ import Testing
         }
     }
 
-    /// What a router makes of a request that cannot be told a route.
+    /// The raw routing result, for requests that cannot be routed.
     private func target(_ route: Route, line: String, fields: [String] = []) throws -> RouteTarget? {
         let router = try Router([route, Route(match: Match(), pool: 1)])
         return Sample.withRequest(line: line, fields: fields) {

@@ -5,8 +5,9 @@ import Testing
 @testable import ApusConfiguration
 @testable import Routing
 
-/// A request is read once for all routes: if it were read for each of a thousand, that would use up its budget, and the last
-/// route would not be found.
+/// A request must be parsed once for all routes.
+///
+/// Parsing it for each of a thousand would exhaust the budget before the last route.
 @Suite struct RoutingCostTests {
     private static let count = 1_000
 

@@ -19,14 +19,14 @@ struct SchemeRedirectTests {
         }
     }
 
-    @Test("a redirect to nothing but a scheme passes by who has come by it", arguments: [0, 20])
+    @Test("a scheme-only redirect skips clients that already use the scheme", arguments: [0, 20])
     func passesBy(others: Int) throws {
         #expect(try targets(Route.Redirect(scheme: "https"), before: others) == [.actions(0), .pool(1)])
         #expect(try targets(Route.Redirect(scheme: "https", port: 8443), before: others) == [.actions(0), .pool(1)])
         #expect(try targets(Route.Redirect(scheme: "http"), before: others) == [.pool(1), .actions(0)])
     }
 
-    @Test("one that leads elsewhere takes everybody")
+    @Test("any other redirect applies to all clients")
     func takesAll() throws {
         for redirect in [
             Route.Redirect(scheme: "https", host: "b"), Route.Redirect(scheme: "https", path: .whole("/x")),

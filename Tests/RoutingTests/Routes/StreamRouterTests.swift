@@ -51,7 +51,7 @@ import Testing
         #expect(router.pool(for: ClientHello(serverName: "a"), from: inside) == 1)
         #expect(router.pool(for: ClientHello(serverName: "a"), from: outside) == 2)
         #expect(router.pool(for: nil, from: outside) == 3 && router.pool(for: nil, from: nil) == 3)
-        // Only whose route depends on it has to say something first.
+        // Only clients whose route depends on the ClientHello must send one.
         #expect(!router.needsHello(of: inside) && router.needsHello(of: outside))
         let byClient = StreamRouter([StreamRoute(client: office, pool: 1), StreamRoute(pool: 2)])
         #expect(!byClient.looksAtHello && !byClient.needsHello(of: outside))

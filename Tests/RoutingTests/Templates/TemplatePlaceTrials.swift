@@ -9,7 +9,7 @@ import Testing
         "@", " ", "</script>",
     ]
 
-    /// What a value becomes between two texts of the configuration.
+    /// The escaped form of a value between two configured literals.
     private static func written(
         _ value: [UInt8],
         _ kind: TemplatePlace.Kind,
@@ -43,7 +43,7 @@ import Testing
                     let uri = Self.written(value, kind, place, behind: "/a")
                     try #require(uri.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "\\") })
                 }
-                // Behind the first slash, another one would make a host of what follows.
+                // A second leading slash would turn the rest into a host.
                 let first = Self.written(value, .path, place, behind: "/")
                 try #require(first.first != UInt8(ascii: "/"), "\(String(decoding: value, as: UTF8.self))")
             }
