@@ -5,10 +5,12 @@ import Testing
 
 @testable import Multiplexing
 
-/// What a client can observe of streams that are over, and of what has no meaning for a connection (RFC 9113 and 7541, by section).
-@Suite("Streams that are over, and frames without a meaning")
+/// Client-visible handling of closed streams and ignorable frames (RFC 9113 and 7541, by section).
+@Suite("Closed streams and ignorable frames")
 struct ClosedStreamTests {
-    /// Frames, and codes that may end the connection or stream 1: for most of these the RFC leaves the choice.
+    /// Invalid frames and the acceptable error codes.
+    ///
+    /// For most, the RFC allows either a connection or a stream error.
     struct Wrong: Sendable, CustomTestStringConvertible {
         let name: String
         let codes: Set<Int>
@@ -60,19 +62,19 @@ struct ClosedStreamTests {
         Wrong("HPACK 6.1: the index 0", [9], FramePeer.section(1, block + [0x80])),
     ]
 
-    @Test("what must not be sent there is answered with an error", arguments: wrong)
+    @Test("forbidden frames cause an error", arguments: wrong)
     func refused(_ wrong: Wrong) {
         let client = FramePeer(sendsPreface: !wrong.name.hasPrefix("3.4"))
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.send(wrong.frames.flatMap(\.bytes))
-        // As a node does with what is no request.
+        // Abandon malformed requests, as the proxy does.
         for stream in client.streams where stream.news.contains(.fault) { stream.stream?.leave() }
         client.read()
         let code = client.goodbye ?? client.answer(1).reset
         #expect(code.map(wrong.codes.contains) == true, "\(code ?? -1)")
     }
 
-    @Test("a stream that both sides have ended may hear more, which costs it nothing")
+    @Test("late frames on a closed stream are harmless")
     func lateFrames() {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
@@ -86,7 +88,7 @@ struct ClosedStreamTests {
         #expect(client.answer(3).status == "204" && client.goodbye == nil)
     }
 
-    @Test("a second request on a stream that both sides have ended is an error")
+    @Test("a second request on a closed stream is an error")
     func lateSection() {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
@@ -96,7 +98,7 @@ struct ClosedStreamTests {
         #expect(client.goodbye == 5)
     }
 
-    @Test("DATA behind a reset reaches nobody, and the connection goes on")
+    @Test("DATA after a reset is discarded and the connection stays open")
     func lateData() {
         let client = FramePeer()
         client.send(Self.open)
@@ -107,7 +109,7 @@ struct ClosedStreamTests {
         #expect(client.streams[0].text == head && client.answer(3).status == "204" && client.goodbye == nil)
     }
 
-    @Test("the library keeps nothing of streams that are over")
+    @Test("the library retains nothing for closed streams")
     func forgotten() {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
@@ -117,7 +119,7 @@ struct ClosedStreamTests {
         #expect(ids.allSatisfy { nghttp2_session_find_stream(client.session.handle, Int32($0)) == nil })
     }
 
-    @Test("reserved bits, unknown codes and answers to no question mean nothing")
+    @Test("reserved bits, unknown codes and unsolicited ACKs are ignored")
     func ignored() {
         let client = FramePeer()
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
@@ -132,14 +134,14 @@ struct ClosedStreamTests {
         client.send(Frame(type: Frame.Kind.reset, stream: 1, payload: Frame.number(0xFF, 4)))
         client.begin(3)
         #expect(client.answer(3).status == "204" && client.goodbye == nil)
-        // The client leaves, and what it has asked for is still answered.
+        // Open requests are still served after the client's GOAWAY.
         client.begin(5, isLast: false)
         client.send(Frame(type: Frame.Kind.goAway, payload: Frame.number(0, 4) + Frame.number(0xFF, 4)))
         client.sendData("", on: 5, isLast: true)
         #expect(client.answer(5).status == "204")
     }
 
-    @Test("of two values of a setting the last one holds, for streams that are open too")
+    @Test("the last value of a setting wins and applies to open streams")
     func changedWindow() {
         let client = FramePeer(settings: [(4, 100), (4, 1)])
         client.begin(1)
@@ -158,13 +160,13 @@ struct ClosedStreamTests {
         #expect(client.goodbye == nil || client.goodbye == 1)
     }
 
-    @Test("why a client loses its connection is told")
+    @Test("the reason for closing a connection is recorded")
     func reasons() {
         let client = FramePeer()
         let ping = Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)).bytes
         client.send([[UInt8]](repeating: ping, count: 1_500).flatMap { $0 })
         #expect(client.session.abuse == .frames(6))
-        #expect(client.session.abuse?.text == "it sent too many PING frames")
+        #expect(client.session.abuse?.text == "too many PING frames")
         let other = FramePeer()
         other.begin(2)
         #expect(other.goodbye == 1 && other.session.abuse == nil)

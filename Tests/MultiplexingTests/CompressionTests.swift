@@ -4,17 +4,17 @@ import Testing
 
 @testable import Multiplexing
 
-/// What a peer can observe of this node's own compression (RFC 7541, by section).
-@Suite("Compression of fields")
+/// Peer-visible HPACK behavior (RFC 7541, by section).
+@Suite("Header compression")
 struct CompressionTests {
     private static let answer = "HTTP/1.1 204 No Content\r\nX-Key: 1\r\nX-Other: 2\r\nSet-Cookie: a=b\r\n\r\n"
 
-    /// A field that its receiver must never put into a table.
+    /// Encodes a never-indexed header.
     private static func secret(_ name: String, _ value: String) -> [UInt8] {
         [0x10] + Fields.text(Array(name.utf8)) + Fields.text(Array(value.utf8))
     }
 
-    @Test("4.2: who allows no table, or a smaller one, is told its size before the next field")
+    @Test("4.2: a reduced table size is signalled before the next header")
     func tableSize() {
         for size in [0, 100] {
             let client = FramePeer(settings: [(1, size)])
@@ -25,7 +25,7 @@ struct CompressionTests {
                 #expect(client.answer(stream).sections.first?.first(name: "x-other") == "2")
             }
             #expect(!client.isGarbled)
-            // In the middle of a connection too, and twice before the next section.
+            // Also mid-connection, and twice before the next section.
             for next in [50, 4_096] {
                 client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(1, 2) + Frame.number(next, 4)))
                 client.decoder.limitTable(to: next)
@@ -35,7 +35,7 @@ struct CompressionTests {
         }
     }
 
-    @Test("6.2.3: fields that came as secrets go on as secrets, and so do those whose values always are")
+    @Test("6.2.3: never-indexed and sensitive headers are sent never-indexed")
     func secrets() {
         let client = FramePeer()
         client.send(FramePeer.section(1, Fields(FramePeer.request).block + Self.secret("x-key", "1")))

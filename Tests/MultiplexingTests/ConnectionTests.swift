@@ -4,10 +4,10 @@ import Testing
 
 @testable import Multiplexing
 
-/// What a peer can observe of RFC 9113, by its sections.
-@Suite("Connections of HTTP/2")
+/// Peer-visible conformance to RFC 9113, by section.
+@Suite("HTTP/2 connections")
 struct ConnectionTests {
-    /// Frames, and the code that ends the connection or the stream 1.
+    /// Invalid frames and the expected error code for the connection or stream 1.
     struct Wrong: Sendable, CustomTestStringConvertible {
         let name: String
         let code: Int
@@ -74,7 +74,7 @@ struct ConnectionTests {
         Wrong("HPACK 5.2: padding of a text beyond 7 bits", 9, FramePeer.section(1, block + [0, 0x82, 0x1F, 0xFF, 0])),
     ]
 
-    @Test("what a peer must not send ends the connection, with its code", arguments: connectionErrors)
+    @Test("connection errors close the connection with the right code", arguments: connectionErrors)
     func connectionError(_ wrong: Wrong) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
@@ -86,14 +86,14 @@ struct ConnectionTests {
         Wrong("6.9.1: a stream's window beyond 2^31 - 1", 3, whole, frame(8, 1, [0x7F, 0xFF, 0xFF, 0xFF]))
     ]
 
-    @Test("what concerns a stream ends that alone", arguments: streamErrors)
+    @Test("stream errors reset only their stream", arguments: streamErrors)
     func streamError(_ wrong: Wrong) {
         let client = FramePeer()
         client.send(wrong.frames.flatMap(\.bytes))
         #expect(client.answer(1).reset == wrong.code && client.goodbye == nil)
     }
 
-    @Test("settings and PING are answered, unknown frames, settings and flags are passed over")
+    @Test("SETTINGS and PING are acknowledged; unknown frames, settings and flags are ignored")
     func ignored() {
         let client = FramePeer()
         client.send(
@@ -107,7 +107,7 @@ struct ConnectionTests {
         #expect(client.streams.count == 1 && client.goodbye == nil)
     }
 
-    @Test("the first frame is SETTINGS, and tells what clients may do")
+    @Test("the first frame is SETTINGS with the configured limits")
     func settings() {
         let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10), streams: 3)
         let payload = client.frames.first?.payload ?? []
@@ -117,7 +117,7 @@ struct ConnectionTests {
         #expect(Dictionary(uniqueKeysWithValues: told) == [3: 3, 6: 2_048 + 320, 8: 1])
     }
 
-    @Test("streams beyond the limit are refused, and end the connection once the client knows it")
+    @Test("excess streams are refused, and close the connection once SETTINGS is acknowledged")
     func concurrentStreams() {
         let client = FramePeer(streams: 2)
         for stream in [1, 3, 5] { client.begin(stream) }
@@ -140,7 +140,7 @@ struct ConnectionTests {
         #expect(client.streams.first?.string == "GET / HTTP/1.1\r\nHost: a.example\r\n\r\n")
     }
 
-    @Test("a goodbye in advance changes nothing yet; from the next on streams are refused")
+    @Test("an advance GOAWAY still accepts streams, and the final one refuses them")
     func goodbye() {
         let client = FramePeer()
         client.begin(1)
@@ -160,7 +160,7 @@ struct ConnectionTests {
         #expect(client.session.isOver)
     }
 
-    @Test("a backend's goodbye gives back what it did not look at, and so does the end of the connection")
+    @Test("a backend's GOAWAY or disconnect closes its unprocessed streams")
     func backendsGoodbye() {
         let backend = FramePeer(asking: HeadLimits(headerSize: 65_536, headerFields: 200))
         backend.send(Frame(type: Frame.Kind.settings))

@@ -4,9 +4,8 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Frames without end")
+@Suite("Frame floods")
 struct FloodTests {
-    /// ENHANCE_YOUR_CALM.
     private static let calm = 11
 
     private static let floods: [(String, Frame)] = [
@@ -17,7 +16,7 @@ struct FloodTests {
         ("windows", Frame(type: Frame.Kind.windowUpdate, stream: 1, payload: [0, 0, 0, 1])),
     ]
 
-    @Test("what costs work and brings nothing is bounded by the second", arguments: floods.indices)
+    @Test("overhead frames are limited per second", arguments: floods.indices)
     func useless(kind: Int) {
         let client = FramePeer()
         client.begin(1, isLast: false)
@@ -31,7 +30,7 @@ struct FloodTests {
         #expect(client.goodbye == Self.calm && client.session.endCode == .enhanceYourCalm)
     }
 
-    @Test("answers pay for the frames that follow from them")
+    @Test("responses earn credit for overhead frames")
     func earned() {
         let client = FramePeer(settings: [(4, 1 << 30)])
         client.begin(1)
@@ -46,7 +45,7 @@ struct FloodTests {
         #expect(client.goodbye == nil && client.answer(1).body.count == 6_000_000)
     }
 
-    @Test("windows of a byte are bounded too")
+    @Test("one-byte windows are limited too")
     func tinyWindows() {
         let client = FramePeer(settings: [(4, 1)])
         client.begin(1)
@@ -59,7 +58,7 @@ struct FloodTests {
         #expect(client.goodbye == Self.calm)
     }
 
-    @Test("a section that goes on and on ends the connection")
+    @Test("a CONTINUATION flood closes the connection")
     func continuation() {
         let client = FramePeer()
         client.send(Frame(type: Frame.Kind.headers, flags: 1, stream: 1, payload: [0x82]))
@@ -69,7 +68,7 @@ struct FloodTests {
         #expect(client.goodbye == Self.calm)
     }
 
-    @Test("who cancels as people type goes on for ever; who does nothing else is refused first, and then ended")
+    @Test("moderate resets are allowed; a reset flood is throttled and then disconnected")
     func resets() {
         let reset = { (stream: Int) in Frame(type: Frame.Kind.reset, stream: stream, payload: Frame.number(8, 4)) }
         let patient = FramePeer()

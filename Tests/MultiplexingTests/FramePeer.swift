@@ -3,7 +3,7 @@ import TestSupport
 
 @testable import Multiplexing
 
-/// The user of a stream in tests, which keeps the received text and the body that waits to be sent.
+/// A stream delegate that records inbound bytes and buffers the outbound body.
 final class TestStream: MessageStreamUser {
     /// The stream; nil until it is known.
     var stream: MessageStream?
@@ -51,9 +51,9 @@ final class TestStream: MessageStreamUser {
     }
 }
 
-/// A session, and its other side, which sends the frames that a test chooses.
+/// A session together with a scripted peer that sends raw frames.
 final class FramePeer: StreamSessionUser {
-    /// The received parts of an answer.
+    /// The frames received on one stream.
     struct Answer: Equatable {
         var sections: [Fields] = []
         var body: [UInt8] = []
@@ -73,7 +73,7 @@ final class FramePeer: StreamSessionUser {
     private(set) var session: HTTP2Session!
     /// The streams in the order of their requests.
     private(set) var streams: [TestStream] = []
-    /// The session's frames for the connection itself.
+    /// The connection-level frames that the session sent.
     private(set) var frames: [Frame] = []
     private(set) var answers: [Int: Answer] = [:]
     /// Called when a request is complete.
@@ -83,13 +83,15 @@ final class FramePeer: StreamSessionUser {
     let decoder = FieldDecoder()
     private var unread: ArraySlice<UInt8> = []
     private var block: [UInt8] = []
-    /// Whether the session has sent bytes that are no valid frame.
+    /// Whether the session has sent an invalid frame.
     var isGarbled: Bool { self.isUndecodable || !self.unread.isEmpty }
     private var isUndecodable = false
-    /// The most bytes that the session gets at a time.
+    /// The maximum number of bytes fed to the session per read.
     var readSize = Int.max
 
-    /// A client of a server's session; both sides have sent their first frames.
+    /// Acts as the client of a server session.
+    ///
+    /// Both sides have sent their initial frames.
     init(
         limits: HeadLimits = HeadLimits(headerSize: 32_768, headerFields: 100),
         streams: Int = 100,
@@ -105,8 +107,9 @@ final class FramePeer: StreamSessionUser {
         if sendsPreface { self.send(Self.preface + Frame(type: Frame.Kind.settings, payload: payload).bytes) }
     }
 
-    /// A backend of a client's session, which has sent nothing yet; with `passesOn` the session's output is kept for another
-    /// session.
+    /// Acts as the backend of a client session.
+    ///
+    /// With `forwardsOutput`, the output is kept for another session.
     init(asking limits: HeadLimits, window: Int = BodyWindow.fullSize, passesOn: Bool = false) {
         let configuration = HTTP2Configuration(asking: limits, window: window)
         self.session = HTTP2Session(configuration, isSecure: false, workspace: SectionWorkspace(randomWord: { 0 }))
@@ -114,7 +117,7 @@ final class FramePeer: StreamSessionUser {
         self.read()
     }
 
-    /// The server's end of a client's session.
+    /// Creates the server side for a client session.
     init(joining client: FramePeer) {
         let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
         let configuration = HTTP2Configuration(serving: limits, streams: 100, takesTunnels: false)
@@ -219,7 +222,7 @@ final class FramePeer: StreamSessionUser {
         }
     }
 
-    /// Sends a section of fields.
+    /// Sends a header section.
     func begin(_ stream: Int, _ fields: [(String, String)] = request, isLast: Bool = true) {
         self.send(Self.section(stream, Fields(fields).block, isLast: isLast))
     }
@@ -238,7 +241,7 @@ final class FramePeer: StreamSessionUser {
     /// The error code of the last GOAWAY; nil while there was none.
     var goodbye: Int? { self.frames.last { $0.type == Frame.Kind.goAway }?.number(at: 4) }
 
-    /// The bytes that were granted on a stream; 0 stands for the connection.
+    /// The total window granted on a stream; stream 0 is the connection.
     func granted(_ stream: Int) -> Int {
         self.frames.filter { $0.type == Frame.Kind.windowUpdate && $0.stream == stream }.reduce(0) { $0 + $1.number() }
     }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Multiplexing
 
-/// Frames at random, valid ones and changed ones, at both ends of a connection.
+/// Sends random valid and mutated frames to both ends of a connection.
 @Suite struct FrameTrials {
     private static let names = [
         "x-a", "cookie", "content-length", "te", "host", "X-B", "upgrade", ":path", "grpc-status", "",
@@ -31,7 +31,7 @@ import Testing
         return fields
     }
 
-    /// A frame that may make sense.
+    /// A random, plausible frame.
     private static func frame(_ maker: inout InputMaker, of client: Bool, stream last: inout Int) -> Frame {
         if client, maker.chance(20) { last += 2 }
         let stream = maker.chance(85) ? max(1, last - 2 * maker.below(4)) : maker.below(12)
@@ -54,7 +54,7 @@ import Testing
         }
     }
 
-    /// Does one of the things that a stream's user may do.
+    /// Performs a random delegate action.
     static func use(_ user: TestStream, _ maker: inout InputMaker) {
         switch maker.below(12) {
         case 0: user.stream?.textWasUsed()
@@ -98,7 +98,7 @@ import Testing
         #expect(requests > 100 && goodbyes > 100, "\(requests) requests, \(goodbyes) goodbyes")
     }
 
-    /// The strict parser finds one message in the text, or refuses it: nothing is left that would be another.
+    /// Checks that the strict parser finds exactly one message or rejects it, so that nothing can be smuggled.
     static func checkRequest(_ user: TestStream) throws {
         let (parser, text) = (HeadParser(), user.text)
         try text.withUnsafeBytes { raw in
@@ -115,7 +115,7 @@ import Testing
         }
     }
 
-    /// Whether bytes are a whole chunked body, and nothing behind it.
+    /// Whether the bytes are exactly one complete chunked body.
     private static func isChunked(_ bytes: UnsafeRawBufferPointer) throws -> Bool {
         var (decoder, rest) = (ChunkedDecoder(), bytes)
         decoder.trailers = .written
@@ -185,7 +185,7 @@ import Testing
         }
     }
 
-    /// The rest of a message behind its first lines.
+    /// A random message without its first lines.
     private static func message(_ maker: inout InputMaker) -> String {
         var fields = ""
         for index in 0..<maker.below(5) {
@@ -197,7 +197,7 @@ import Testing
         return "Transfer-Encoding: chunked\r\n\(fields)\r\n\(chunk)0\r\n\(maker.chance(50) ? "X-Sum: 1\r\n" : "")\r\n"
     }
 
-    /// Fields and body of a message, whatever its framing.
+    /// A message's headers and body, independent of framing.
     private static func meaning(_ text: String) -> [String] {
         let lines = text.split(separator: "\r\n").map(String.init)
         let fields = lines.filter { $0.lowercased().hasPrefix("x-") }.map { $0.lowercased() }

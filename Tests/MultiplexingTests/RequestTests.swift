@@ -4,18 +4,18 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Requests of HTTP/2 as text")
+@Suite("Translating HTTP/2 requests to HTTP/1.1")
 struct RequestTests {
     static let line = FramePeer.request
 
-    /// The text of a request, or what is wrong with it.
+    /// The translated request, or its error.
     private func outcome(_ fields: [(String, String)], isLast: Bool = true) -> (text: String, fault: SectionFault?) {
         let client = FramePeer()
         client.begin(1, fields, isLast: isLast)
         return (client.streams.first?.string ?? "", client.streams.first?.stream?.fault?.rule)
     }
 
-    @Test("a section becomes a head")
+    @Test("a header section becomes a request head")
     func head() {
         let head = outcome(Self.line + [("accept", "*/*"), ("x-a", "1"), ("x-a", "2")]).text
         #expect(head == "GET / HTTP/1.1\r\nHost: a.example\r\naccept: */*\r\nx-a: 1\r\nx-a: 2\r\n\r\n")
@@ -28,7 +28,7 @@ struct RequestTests {
         #expect(head.contains("\r\nCookie: a=1; b=2; c=3\r\n") && !head.contains("cookie:"))
     }
 
-    @Test("the body's framing is what the section says")
+    @Test("body framing follows the headers")
     func framing() {
         let none = outcome(Self.line).text
         #expect(!none.contains("Content-Length") && !none.contains("Transfer-Encoding"))
@@ -36,12 +36,12 @@ struct RequestTests {
         let known = outcome(Self.line + [("content-length", "007")], isLast: false)
         #expect(known.text.contains("\r\nContent-Length: 7\r\n"))
         #expect(outcome(Self.line, isLast: false).text.contains("\r\nTransfer-Encoding: chunked\r\n"))
-        // Servers of HTTP/1.1 may want to be told that there is nothing.
+        // HTTP/1.1 servers may require Content-Length: 0.
         let post = [(":method", "POST")] + Self.line.dropFirst()
         #expect(outcome(post).text.contains("\r\nContent-Length: 0\r\n"))
     }
 
-    @Test("Host may stand for the authority or repeat it, with the scheme's port or without")
+    @Test("Host may replace or repeat :authority, with or without the default port")
     func host() {
         let fields = Self.line.filter { $0.0 != ":authority" }
         #expect(outcome(fields + [("host", "b.example")]).text.contains("\r\nhost: b.example\r\n"))
@@ -54,7 +54,7 @@ struct RequestTests {
 
     private static let connect = [(":method", "CONNECT"), (":protocol", "WebSocket")] + line.dropFirst()
 
-    @Test("a tunnel is asked for as over HTTP/1.1")
+    @Test("extended CONNECT becomes an Upgrade request")
     func tunnel() throws {
         let client = FramePeer()
         client.begin(1, Self.connect + [("sec-websocket-key", "own"), ("origin", "a")], isLast: false)
@@ -74,20 +74,20 @@ struct RequestTests {
         #expect(outcome(Self.connect + [("content-length", "0")], isLast: false).fault == .malformedLength)
     }
 
-    /// A header section that is refused.
+    /// A header section that must be rejected.
     struct Refused: Sendable, CustomTestStringConvertible {
         let fault: SectionFault
         let fields: [(String, String)]
 
         var testDescription: String { "\(self.fault): \(self.fields.suffix(2))" }
 
-        /// A good one with more behind it.
+        /// A valid section followed by extra headers.
         init(_ fault: SectionFault, _ more: (String, String)...) {
             self.fault = fault
             self.fields = RequestTests.line + more
         }
 
-        /// A good one with another value of a pseudo field, or without it.
+        /// A valid section with one pseudo-header changed or removed.
         init(_ fault: SectionFault, _ name: String, is value: String?) {
             self.fault = fault
             self.fields = RequestTests.line.compactMap { field in
@@ -95,7 +95,7 @@ struct RequestTests {
             }
         }
 
-        /// A good one behind another field.
+        /// A valid section preceded by another header.
         init(_ fault: SectionFault, first: (String, String)) {
             self.fault = fault
             self.fields = [first] + RequestTests.line
@@ -131,7 +131,7 @@ struct RequestTests {
     ]
 
     @Test(
-        "a malformed request is refused, answered, and reset with PROTOCOL_ERROR; the connection goes on",
+        "a malformed request gets a response and PROTOCOL_ERROR, and the connection stays open",
         arguments: refused
     )
     func malformed(_ refused: Refused) {
@@ -157,7 +157,7 @@ struct RequestTests {
         #expect(Array(client.streams[0].text.suffix(13)) == field)
     }
 
-    @Test("a head beyond its limit is cut off behind it, on the first request too, and costs no more than that")
+    @Test("an oversized head is truncated just past the limit, even on the first request")
     func tooLong() {
         let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerFields: 10))
         for stream in [1, 3] {
@@ -172,7 +172,7 @@ struct RequestTests {
         #expect(client.streams.count == 2 && client.goodbye == nil)
     }
 
-    @Test("a body becomes chunks or plain bytes, and its end is told")
+    @Test("a body is forwarded chunked or plain, and its end is reported")
     func bodies() {
         let client = FramePeer()
         client.begin(1, isLast: false)
@@ -186,7 +186,7 @@ struct RequestTests {
         #expect(client.streams[1].string.hasSuffix("\r\n\r\nabcde") && client.streams[1].news.contains(.complete))
     }
 
-    @Test("a body that is not as long as was said, or goes on wrongly, is a fault", arguments: 0..<5)
+    @Test("a body with the wrong length or ending is an error", arguments: 0..<5)
     func wrongBodies(kind: Int) {
         let client = FramePeer()
         client.begin(1, Self.line + (kind < 3 ? [("content-length", "3")] : []), isLast: false)

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Answers of HTTP/2 as text")
+@Suite("Translating HTTP/2 responses to HTTP/1.1")
 struct ResponseTests {
     private static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
     private static let get = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
@@ -18,7 +18,7 @@ struct ResponseTests {
         return stream
     }
 
-    @Test("a section becomes a head")
+    @Test("a header section becomes a response head")
     func head() {
         let known = outcome([(":status", "200"), ("x-a", "1"), ("content-length", "5")], isLast: false)
         #expect(known.string == "HTTP/1.1 200 OK\r\nx-a: 1\r\nContent-Length: 5\r\n\(Self.end)")
@@ -30,7 +30,7 @@ struct ResponseTests {
         #expect(head.string.contains("\r\nContent-Length: 5\r\n") && head.stream?.fault == nil)
     }
 
-    @Test("interim answers come before, whole calls of gRPC keep room for trailers")
+    @Test("interim responses come first, and gRPC bodies are chunked to allow trailers")
     func more() {
         let backend = FramePeer(asking: Self.limits)
         backend.send(Frame(type: Frame.Kind.settings))
@@ -45,7 +45,7 @@ struct ResponseTests {
         #expect(stream.news.contains(.complete) && stream.news.contains(.closed))
     }
 
-    @Test("a success is the protocol that was asked for, which waits until the backend has said that it takes it")
+    @Test("extended CONNECT waits for backend support, and a 2xx becomes a 101")
     func tunnel() {
         let backend = FramePeer(asking: Self.limits)
         // The example of RFC 6455 section 1.3.
@@ -71,7 +71,7 @@ struct ResponseTests {
         #expect(refused.news == .noTunnels && other.answer(1).sections.isEmpty)
     }
 
-    @Test("malformed answers are refused")
+    @Test("malformed responses are rejected")
     func malformed() {
         let refused: [(SectionFault, [(String, String)])] = [
             (.missingPseudoField, []), (.missingPseudoField, [("x", "1"), (":status", "200")]),
@@ -90,7 +90,7 @@ struct ResponseTests {
         #expect(outcome([(":status", "200"), ("A", "1")]).stream?.fault?.field == "A")
     }
 
-    @Test("trailers come whole; of too many a call gets its status and message")
+    @Test("trailers are forwarded; oversized ones keep only the gRPC status and message")
     func trailers() {
         let long = String(repeating: "%E2%82%AC", count: 1_000)
         for kilobytes in [0, 30, 100] {
@@ -111,7 +111,7 @@ struct ResponseTests {
             let lines = stream.string.components(behind: "\r\n0\r\n")
             #expect(lines.count == (kilobytes == 100 ? 2 : fields.count))
             #expect(lines.contains("grpc-status: 3"))
-            // No part of an escape at the end.
+            // Truncation must not split a percent escape.
             if kilobytes == 100 {
                 #expect(lines.last?.utf8.count ?? 0 > 4_080 && lines.last?.hasSuffix("%E2%82%AC") == true)
             }
@@ -120,7 +120,7 @@ struct ResponseTests {
 }
 
 extension String {
-    /// The lines behind a text, without the empty one at their end.
+    /// The lines after `text`, without the final empty one.
     fileprivate func components(behind text: String) -> [String] {
         let parts = self.split(separator: text, omittingEmptySubsequences: false)
         return parts.last?.split(separator: "\r\n").map(String.init) ?? []

@@ -4,11 +4,11 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Flow control of HTTP/2")
+@Suite("HTTP/2 flow control")
 struct WindowTests {
     private static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
 
-    @Test("a client gets no more than its windows hold, and the rest when it grants more")
+    @Test("output stops at the client's window and resumes on WINDOW_UPDATE")
     func clientsWindows() {
         let client = FramePeer(settings: [(4, 100)])
         client.begin(1)
@@ -22,7 +22,7 @@ struct WindowTests {
         #expect(client.answer(1).body.count == 250 && client.answer(1).isComplete)
     }
 
-    @Test("an answer ends where the window is below zero")
+    @Test("a response can end while the window is negative")
     func belowZero() {
         for end in ["0\r\n\r\n", "0\r\nx: 1\r\n\r\n"] {
             let client = FramePeer()
@@ -36,7 +36,7 @@ struct WindowTests {
         }
     }
 
-    @Test("a client may send more of a body when it was used, and much more when it flows")
+    @Test("the receive window reopens as the body is consumed and grows once it flows")
     func ownWindows() {
         let client = FramePeer()
         #expect(client.granted(0) == (1 << 20) - 65_535)
@@ -53,11 +53,11 @@ struct WindowTests {
             client.read()
         }
         #expect(client.granted(1) >= 262_144 - 65_535)
-        // All streams together are granted theirs at once.
+        // The connection window is replenished immediately.
         #expect(client.granted(0) > 1 << 20 || client.granted(0) == (1 << 20) - 65_535)
     }
 
-    @Test("who sends more than the window holds is told so")
+    @Test("exceeding the window causes FLOW_CONTROL_ERROR")
     func overrun() {
         let client = FramePeer()
         client.begin(1, isLast: false)
@@ -65,7 +65,7 @@ struct WindowTests {
         #expect(client.answer(1).reset == 3 && client.goodbye == nil)
     }
 
-    @Test("what is written fits the memory that is given, in frames that are worth it")
+    @Test("output fits the given buffer without tiny frames")
     func memory() {
         let client = FramePeer(settings: [(4, 1 << 20)])
         client.send(Frame(type: Frame.Kind.windowUpdate, payload: Frame.number(1 << 20, 4)))

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Text of HTTP/1.1 as frames")
+@Suite("Translating HTTP/1.1 to frames")
 struct WrittenMessageTests {
-    /// What a client gets for a response in pieces.
+    /// The frames that a client receives for a response written in parts.
     private func answer(
         _ pieces: [String],
         to method: String = "GET",
@@ -34,18 +34,18 @@ struct WrittenMessageTests {
         #expect(answer.text == "abcde" && answer.isComplete && answer.reset == nil && answer.sections.count == 1)
     }
 
-    @Test("what has no body is a section alone")
+    @Test("a bodiless response is a single header section")
     func withoutBody() {
         for head in ["200 OK\r\nContent-Length: 0", "204 No Content", "304 Not Modified\r\nContent-Length: 7"] {
             let answer = answer(["HTTP/1.1 \(head)\r\n\r\n"]).answer
             #expect(answer.isComplete && answer.body.isEmpty && answer.sections.count == 1)
         }
-        // The body that the node writes to what it took for another method goes nowhere.
+        // A body written in response to HEAD is discarded.
         let toHead = answer(["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", "abcde"], to: "HEAD").answer
         #expect(toHead.isComplete && toHead.body.isEmpty)
     }
 
-    @Test("chunks lose their framing, and trailers are a section of their own")
+    @Test("chunked framing is removed and trailers become their own section")
     func chunks() {
         let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
         let plain = answer([head, "2\r\nab\r\n", "3\r\n", "cde", "\r\n0\r\n\r\n"]).answer
@@ -54,7 +54,7 @@ struct WrittenMessageTests {
         #expect(Self.text(call.sections.last) == "grpc-status=0 grpc-message=a: b" && call.isComplete)
     }
 
-    @Test("interim heads come before, and behind a change of the protocol come its bytes")
+    @Test("interim responses come first, and tunnel data follows an upgrade")
     func interim() {
         let early = "HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n"
         let answer = answer(["HTTP/1.1 100 Continue\r\n\r\n" + early, "HTTP/1.1 204 No Content\r\n\r\n"]).answer
@@ -73,14 +73,14 @@ struct WrittenMessageTests {
         #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
     }
 
-    @Test("a failed call of gRPC is a section alone, without a length")
+    @Test("a failed gRPC call is trailers-only, without Content-Length")
     func failedCall() {
         let head = "HTTP/1.1 200 OK\r\nGrpc-Status: 14\r\nContent-Length: 0\r\n\r\n"
         let answer = answer([head], to: "POST", ("content-type", "application/grpc")).answer
         #expect(Self.text(answer.sections.first) == ":status=200 grpc-status=14" && answer.isComplete)
     }
 
-    @Test("a call that cannot go on ends with a status behind what was sent of its answer")
+    @Test("an aborted gRPC call ends with a status after the partial response")
     func endedCall() {
         let client = FramePeer()
         let fields = [(":method", "POST")] + FramePeer.request.dropFirst() + [("content-type", "application/grpc")]
@@ -94,23 +94,23 @@ struct WrittenMessageTests {
         #expect(answer.isComplete && answer.reset == 0)
     }
 
-    @Test("what is no response is told so")
+    @Test("malformed output is reported")
     func broken() {
         #expect(!answer(["nonsense\r\n\r\n"]).isTaken && !answer(["HTTP/1.1 200 OK\r\n\r\n"]).isTaken)
         #expect(!answer(["HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "x\r\n"]).isTaken)
     }
 
-    @Test("heads as long as they like go out in several frames, with all their bytes")
+    @Test("a large head is split across frames without loss")
     func longHead() {
         let value = String(repeating: "\\", count: 100_000) + "é"
         let answer = answer(["HTTP/1.1 204 No Content\r\nX: \(value)\r\n\r\n"]).answer
-        // The decoder of the library takes 64 KiB a field.
+        // The library's decoder is limited to 64 KiB per header.
         #expect(answer.sections.isEmpty || answer.sections.first?.first(name: "x") == value)
         let cookies = (0..<90).map { "Set-Cookie: c\($0)=\(String(repeating: "x", count: 1_000))\r\n" }.joined()
         #expect(self.answer(["HTTP/1.1 204 No Content\r\n\(cookies)\r\n"]).answer.sections.first?.count == 91)
     }
 
-    @Test("an answer before the request's end is given whole, and the rest of that is refused when the client has it")
+    @Test("an early response is delivered in full before the request is reset")
     func early() {
         for head in ["200 OK\r\nContent-Length: 2\r\n\r\nok", "204 No Content\r\n\r\n"] {
             let client = FramePeer()
@@ -118,13 +118,13 @@ struct WrittenMessageTests {
             for stream in client.streams[..<2] { stream.write("HTTP/1.1 \(head)") }
             client.read()
             #expect(client.answer(1).isComplete && client.answer(1).reset == nil)
-            // The client may still end it by itself.
+            // The client may still end the stream itself.
             client.sendData("abc", on: 3, isLast: true)
             let pings = client.frames.filter { $0.type == Frame.Kind.ping }
             #expect(pings.count == 1)
             client.send(Frame(type: Frame.Kind.ping, flags: 1, payload: pings[0].payload))
             #expect(client.answer(1).reset == 0 && client.answer(3).reset == nil && client.answer(5).reset == nil)
-            // One that acknowledges nothing loses the stream all the same.
+            // The stream is closed even if the client never acknowledges.
             client.streams[2].write("HTTP/1.1 \(head)")
             client.read()
             client.streams[2].stream?.leave()

@@ -1,19 +1,19 @@
 import CNGHTTP2
 
-/// Limits frames that make work and carry nothing useful: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA and unknown ones.
+/// Limits floods of overhead frames: PING, SETTINGS, PRIORITY, WINDOW_UPDATE, empty DATA and unknown types.
 ///
-/// Some clients of gRPC measure the round trip with a PING for each answer, and windows are granted for what was received. So
-/// each request and each piece of a body allows a few more such frames.
+/// Some gRPC clients send a PING per response to measure the round trip, and received data causes window updates. So
+/// each request and body chunk earns credit for a few more frames.
 struct FrameAllowance {
-    /// Such frames that are allowed in a second without any requests: far more than any client needs.
+    /// The overhead frames allowed per second without any requests, far more than any client needs.
     static let perSecond = 1_000
-    /// Further frames that are allowed for each request or piece of a body.
+    /// The additional frames allowed per request or body chunk.
     static let earnedByUse = 3
 
     private var left = perSecond
     private var second: UInt64 = 0
 
-    /// A request or a piece of a body was received or sent.
+    /// Adds credit for a request or body chunk that was received or sent.
     mutating func earned() { if self.left < 1 << 20 { self.left += Self.earnedByUse } }
 
     /// Counts a frame whose header has arrived; returns whether it exceeds the limit.
@@ -29,7 +29,7 @@ struct FrameAllowance {
         }
     }
 
-    /// Counts a useless frame; returns whether it exceeds the limit.
+    /// Counts an overhead frame and returns whether it exceeds the limit.
     mutating func take(now: UInt64) -> Bool {
         let second = now / 1_000_000_000
         if second != self.second {

@@ -1,15 +1,15 @@
 package import HTTPWire
 
-/// What one end of a connection allows the other end to do.
+/// The settings and limits that one end of an HTTP/2 connection imposes on its peer.
 package struct HTTP2Configuration: Sendable {
     package let isServer: Bool
-    /// The values of its first SETTINGS frame (RFC 9113 section 6.5.2).
+    /// The values of the initial SETTINGS frame (RFC 9113 section 6.5.2).
     let settings: [(id: SettingIdentifier, value: Int)]
-    /// Limits of header and trailer sections, as text.
+    /// The limits for headers and trailers, measured in HTTP/1.1 form.
     package let headLimits: HeadLimits
-    /// Streams that a client may have open at a time.
+    /// The maximum number of concurrent client streams.
     package let streams: Int
-    /// The window of the connection: bytes that may be on their way on all streams together.
+    /// The connection-level flow control window, in bytes.
     let connectionWindow: Int
 
     enum SettingIdentifier: Int32 {
@@ -20,7 +20,9 @@ package struct HTTP2Configuration: Sendable {
         case connectProtocol = 8
     }
 
-    /// What clients may do; with `takesTunnels` they are told that they may ask for other protocols (RFC 8441).
+    /// Creates server settings.
+    ///
+    /// `supportsExtendedConnect` advertises RFC 8441.
     package init(serving limits: HeadLimits, streams: Int, takesTunnels: Bool) {
         self.isServer = true
         self.settings =
@@ -28,19 +30,17 @@ package struct HTTP2Configuration: Sendable {
             + (takesTunnels ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
         self.streams = streams
-        // Bytes are granted again as soon as they arrive, so this only has to cover what is on its way.
+        // The window is replenished as data arrives, so it only has to cover bytes in flight.
         self.connectionWindow = 1 << 20
     }
 
-    /// What backends may do, which is more than what clients may.
-    ///
-    /// `limits`: Those of their answers.
+    /// Creates client settings for backend connections, which are more generous than the server's.
     package init(asking limits: HeadLimits) { self.init(asking: limits, window: BodyWindow.fullSize) }
 
-    /// The same, with as many bytes of an answer on their way as `window` says.
+    /// Creates client settings with a specific initial stream window.
     init(asking limits: HeadLimits, window: Int) {
         self.isServer = false
-        // Far more than the limit, so that a head that is too long ends only its stream, and not the connection.
+        // Advertise far more than the real limit, so that oversized headers fail only their stream, not the connection.
         self.settings = [(.enablePush, 0), (.initialWindow, window), (.headerListSize, 1 << 20)]
         self.headLimits = limits
         self.streams = 0

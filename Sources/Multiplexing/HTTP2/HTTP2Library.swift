@@ -1,29 +1,30 @@
 import CNGHTTP2
 
-/// The callbacks and options that all sessions give to libnghttp2; the callbacks find the session again.
+/// The libnghttp2 callbacks and options shared by all sessions.
 ///
-/// The library copies both when a session is made.
+/// The library copies both when a session is created.
 enum HTTP2Library {
-    /// Never changed once it is made, nor freed.
+    /// Immutable after creation and never freed.
     nonisolated(unsafe) static let options: OpaquePointer? = {
         var options: OpaquePointer?
         nghttp2_option_new(&options)
-        // Windows are enlarged only when what came has been used.
+        // Send WINDOW_UPDATE only after the data has been consumed.
         nghttp2_option_set_no_auto_window_update(options, 1)
-        // Sections are checked where they become text, so that a malformed one gets an answer.
+        // Headers are validated during translation to HTTP/1.1, so that a malformed request gets a response.
         nghttp2_option_set_no_http_messaging(options, 1)
-        // Otherwise it keeps as many closed streams as may be open, for priorities: 30 KiB for each connection that has loaded a page.
+        // Otherwise it retains as many closed streams as may be open, for priorities: 30 KiB per connection after a
+        // page load.
         nghttp2_option_set_no_closed_streams(options, 1)
         // Enough for the largest heads that can be configured. The library counts a frame again for each read that ends within
         // the frame's header.
         nghttp2_option_set_max_send_header_block_length(options, 2 << 20)
         nghttp2_option_set_max_continuations(options, 2 * (1 << 20) / 16_384)
-        // Practically no limit, since ``ResetAllowance`` also takes into account which requests the client has waited for.
+        // Effectively unlimited, because ``ResetAllowance`` enforces a limit that also credits completed requests.
         nghttp2_option_set_stream_reset_rate_limit(options, 1 << 30, 1 << 20)
         return options
     }()
 
-    /// Never changed once they are made, nor freed.
+    /// Immutable after creation and never freed.
     nonisolated(unsafe) static let callbacks: OpaquePointer? = {
         var callbacks: OpaquePointer?
         nghttp2_session_callbacks_new(&callbacks)
@@ -72,7 +73,7 @@ enum HTTP2Library {
         return callbacks
     }()
 
-    /// The source from which the library reads the body of a stream's own message.
+    /// The data provider for a stream's outbound body.
     static func body(of stream: HTTP2Stream) -> nghttp2_data_provider {
         nghttp2_data_provider(
             source: nghttp2_data_source(ptr: Unmanaged.passUnretained(stream).toOpaque()),
@@ -83,9 +84,9 @@ enum HTTP2Library {
         )
     }
 
-    /// Calls a closure with the session that a callback is about.
+    /// Calls `body` with a callback's session.
     ///
-    /// No reference is counted: whoever has called the library holds one.
+    /// No retain is needed, because the library's caller holds a reference.
     @inline(__always)
     private static func session<Result>(
         _ user: UnsafeMutableRawPointer?,
@@ -95,7 +96,7 @@ enum HTTP2Library {
         Unmanaged<HTTP2Session>.fromOpaque(user.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
-    /// The same for a stream, which its session keeps until the library has closed it.
+    /// Calls `body` with a callback's stream, which its session retains until the library closes it.
     @inline(__always)
     private static func stream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result {
         Unmanaged<HTTP2Stream>.fromOpaque(owner)._withUnsafeGuaranteedRef(body)

@@ -1,9 +1,9 @@
 import CNGHTTP2
 import HTTPWire
 
-/// Handles the library's reports of the other side's frames.
+/// Handles libnghttp2's callbacks for inbound frames.
 extension HTTP2Session {
-    /// The result that tells the library to go on.
+    /// The callback result that lets the library continue.
     private static let goOn: Int32 = 0
 
     func frameBegins(_ head: nghttp2_frame_hd) -> Int32 {
@@ -19,9 +19,9 @@ extension HTTP2Session {
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    /// Why a client may not send a section on a stream, where the library would ignore it; nil for no such reason.
+    /// The error for an illegal client HEADERS frame that the library would ignore, if any.
     ///
-    /// One on a stream that has ended before the last one is ignored, as RFC 9113 section 5.1 allows.
+    /// Frames on streams that closed before the most recent one are ignored, as RFC 9113 section 5.1 allows.
     private func faultOfSection(on id: Int32) -> HTTP2Code? {
         if self.isLeftOut(id) { return .protocolError }
         return id == self.lastEnded && self.stream(id) == nil ? .streamClosed : nil
@@ -65,7 +65,7 @@ extension HTTP2Session {
         self.section = (section, stream)
     }
 
-    /// A field of the section came.
+    /// Passes a received header to the current section.
     func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         self.fieldReader?._withUnsafeGuaranteedRef { $0.fieldArrived(name, value) }
     }
@@ -120,7 +120,7 @@ extension HTTP2Session {
         self.releaseHeld()
     }
 
-    /// Bytes of a body came.
+    /// Handles a chunk of body data.
     func dataArrived(_ id: Int32, _ data: UnsafeRawBufferPointer) -> Int32 {
         nghttp2_session_consume_connection(self.handle, data.count)
         self.allowance.earned()
@@ -128,7 +128,7 @@ extension HTTP2Session {
         return self.endCode == nil ? Self.goOn : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    /// The library has closed a stream.
+    /// Handles the library closing a stream.
     func streamEnds(_ id: Int32, _ code: UInt32) {
         guard let stream = self.stream(id) else { return }
         nghttp2_session_set_stream_user_data(self.handle, id, nil)
@@ -143,7 +143,7 @@ extension HTTP2Session {
         user?.takeWaiting(into: target)
         self.written += count
         self.tell(stream, .room)
-        // Windows of a few bytes make a frame of each.
+        // Tiny windows force one frame for every few bytes.
         let isTiny = count < 256 && user?.waitingBytes ?? 0 > 0
         if !isTiny {
             self.allowance.earned()

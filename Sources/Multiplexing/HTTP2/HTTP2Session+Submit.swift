@@ -1,7 +1,7 @@
 import CNGHTTP2
 import HTTPWire
 
-/// Calls of streams to the library.
+/// Submits stream output to libnghttp2.
 extension HTTP2Session {
     func submit(_ table: FieldTable, on stream: HTTP2Stream, endsStream: Bool) {
         table.protect(stream.secretNames)
@@ -9,14 +9,14 @@ extension HTTP2Session {
         nghttp2_submit_headers(self.handle, UInt8(flags), stream.id, nil, table.fields, table.count, nil)
     }
 
-    /// Sends a response's section, with a body behind it.
+    /// Submits response headers that are followed by a body.
     func submitWithBody(_ table: FieldTable, on stream: HTTP2Stream) {
         table.protect(stream.secretNames)
         var body = HTTP2Library.body(of: stream)
         nghttp2_submit_response(self.handle, stream.id, table.fields, table.count, &body)
     }
 
-    /// Sends a request's section, which begins at an index of the table.
+    /// Submits request headers, starting at index `first` of the table.
     func submitRequest(_ table: FieldTable, from first: Int, on stream: HTTP2Stream, hasBody: Bool) {
         table.protect(stream.secretNames)
         let owner = Unmanaged.passUnretained(stream).toOpaque()
@@ -29,13 +29,13 @@ extension HTTP2Session {
         if id > 0 { stream.id = id } else { self.streamClosed(stream, .refusedStream) }
     }
 
-    /// Keeps a request's head until it is known whether the other side takes streams for other protocols.
+    /// Buffers a request head until the peer's SETTINGS show whether it supports extended CONNECT.
     func hold(_ stream: HTTP2Stream, head: UnsafeRawBufferPointer) {
         self.held.append((stream, Array(head)))
         if self.takesTunnels != nil { self.releaseHeld() }
     }
 
-    /// The other side has announced whether it takes such streams: sends the requests that were kept, or fails them.
+    /// Sends or fails the buffered extended CONNECT requests once the peer's SETTINGS have arrived.
     func releaseHeld() {
         let held = self.held
         self.held = []
@@ -60,7 +60,7 @@ extension HTTP2Session {
         }
     }
 
-    /// How much of a piece of a body fits a frame in what is left of the output; nil when that is not worth a frame.
+    /// How many of `count` body bytes fit in the remaining output buffer; nil if too few to justify a frame.
     func roomForBody(_ count: Int) -> Int? {
         let room = self.target.count - self.written - Self.frameHeadSize
         if room >= min(count, Self.frameMin) { return min(count, room) }
@@ -68,8 +68,8 @@ extension HTTP2Session {
         return nil
     }
 
-    /// Bytes of a body that are worth a frame, where there are more.
+    /// The minimum DATA payload when more data is waiting.
     private static let frameMin = 4_096
-    /// Bytes of a frame without its payload (RFC 9113 section 4.1).
+    /// The frame header size (RFC 9113 section 4.1).
     static let frameHeadSize = 9
 }

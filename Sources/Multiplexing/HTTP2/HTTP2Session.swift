@@ -1,13 +1,13 @@
 import CNGHTTP2
 import HTTPWire
 
-/// One end of an HTTP/2 connection (RFC 9113) without its socket: it takes received bytes, and produces events and bytes to send.
+/// A sans-I/O HTTP/2 connection (RFC 9113): it consumes received bytes and produces events and output.
 ///
-/// libnghttp2 does the framing, HPACK (RFC 7541) and the states. The owner hands over what it read with ``receive(_:now:)``, lets
-/// ``tellUsers()`` report the events to the streams' users, and sends what ``produce(into:)`` writes. Only its own event loop may
-/// use it.
+/// libnghttp2 handles framing, HPACK (RFC 7541) and stream states. The owner feeds ``receive(_:now:)``, calls
+/// ``dispatchEvents()`` to notify stream delegates, and sends what ``produce(into:)`` writes. Confined to one event
+/// loop.
 package final class HTTP2Session: StreamSession {
-    /// The scheme of requests that do not say how their client came.
+    /// The scheme for requests without X-Forwarded-Proto.
     let scheme: StaticString
     private(set) var handle: OpaquePointer?
 
@@ -15,41 +15,41 @@ package final class HTTP2Session: StreamSession {
     var section: (text: FieldSection, stream: HTTP2Stream)? {
         didSet { self.fieldReader = self.section.map { Unmanaged.passUnretained($0.text) } }
     }
-    /// The same section for each of its fields, which are too many to count a reference each time.
+    /// An unretained reference to the current section, which avoids a retain per header.
     private(set) var fieldReader: Unmanaged<FieldSection>?
 
     var allowance = FrameAllowance()
 
-    // What the other side has announced.
-    /// The number of streams that it takes at a time; nil until it has announced that.
+    // Peer settings and state.
+    /// The peer's SETTINGS_MAX_CONCURRENT_STREAMS; nil until announced.
     package internal(set) var streamLimit: Int?
-    /// Whether it takes streams for other protocols (RFC 8441); nil until it has said what it takes.
+    /// Whether the peer supports extended CONNECT (RFC 8441); nil until its SETTINGS arrive.
     package internal(set) var takesTunnels: Bool?
-    /// Whether it will take no more streams on this connection.
+    /// Whether the peer has sent GOAWAY and accepts no new streams.
     package internal(set) var isLeaving = false
-    /// Answers to ``ping()`` that came.
+    /// The number of acknowledged PINGs.
     package internal(set) var pongs = 0
-    /// Requests for other protocols that wait until the other side has announced whether it takes them.
+    /// Extended CONNECT requests waiting for the peer's SETTINGS.
     var held: [(stream: HTTP2Stream, head: [UInt8])] = []
 
-    // The end.
-    /// The last stream that a client began and this end served.
+    // Shutdown.
+    /// The ID of the last client stream that was accepted.
     package internal(set) var lastStream: Int32 = 0
-    /// The code by which this end ended the connection; nil when it did not, or when the library did.
+    /// The code passed to ``end(_:)``; nil if the connection is open or the library closed it.
     package private(set) var endCode: HTTP2Code?
-    /// The highest stream number that a client has used, and the numbers that it skipped last.
+    /// The client's highest stream ID, and the range of IDs that it skipped most recently.
     private var begun: (last: Int32, leftOut: Range<Int32>) = (-1, 0..<0)
-    /// The stream that the other side has ended or reset last; -1 for none.
+    /// The stream that the peer ended or reset most recently, or -1.
     var lastEnded: Int32 = -1
-    /// The type of the frame that came last.
+    /// The type of the last frame received.
     var lastType: UInt8 = 0
-    /// Whether further output of the library is thrown away.
+    /// Whether further output from the library is discarded.
     private var isMute = false
 
     // Output.
     var target = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     var written = 0
-    /// Whether there was more output than fit into the memory.
+    /// Whether output remains that did not fit in the buffer.
     package internal(set) var hasMore = false
     /// The part of the library's output that did not fit.
     private var rest = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -58,9 +58,9 @@ package final class HTTP2Session: StreamSession {
     private var earlyAnswers = EarlyAnswers()
     private var pings = 0
 
-    /// A session whose first frames are ready for ``produce(into:)``.
+    /// Creates a session with its initial frames ready for ``produce(into:)``.
     ///
-    /// `isSecure`: Whether the connection speaks TLS.
+    /// `isSecure` means the connection uses TLS.
     package init(
         _ configuration: HTTP2Configuration,
         isSecure: Bool,
@@ -91,7 +91,9 @@ package final class HTTP2Session: StreamSession {
 
     // MARK: Input
 
-    /// Uses bytes of the other side; `now` is in nanoseconds of the monotonic clock.
+    /// Processes bytes from the peer.
+    ///
+    /// `now` is in monotonic nanoseconds.
     package func receive(_ bytes: UnsafeRawBufferPointer, now: UInt64) {
         guard !self.isBroken, let start = bytes.bindMemory(to: UInt8.self).baseAddress else { return }
         self.now = now
@@ -107,22 +109,22 @@ package final class HTTP2Session: StreamSession {
 
     // MARK: Streams
 
-    /// A stream for a request that this end is about to write.
+    /// Creates a stream for an outbound request.
     package func makeStream() -> HTTP2Stream {
         let stream = HTTP2Stream(0, session: self)
         self.keep(stream)
         return stream
     }
 
-    /// A client begins a stream.
+    /// Records the ID of a new client stream.
     func noteBeginning(_ id: Int32) {
         if id > self.begun.last + 2 { self.begun.leftOut = (self.begun.last + 2)..<id }
         self.begun.last = id
     }
 
-    /// Whether a client has skipped a stream's number, so that it may not use that any more (RFC 9113 section 5.1.1).
+    /// Whether the client skipped this stream ID and may no longer use it (RFC 9113 section 5.1.1).
     ///
-    /// The library ignores a section on such a stream, since it cannot tell it from one that crosses a reset.
+    /// The library ignores HEADERS on such a stream, because it cannot tell them from frames racing with a reset.
     func isLeftOut(_ id: Int32) -> Bool { self.begun.leftOut.contains(id) }
 
     package override func connectionEnded() {
@@ -131,7 +133,7 @@ package final class HTTP2Session: StreamSession {
         super.connectionEnded()
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
     /// Whether the connection has nothing more to send, and ignores its input.
     package var isOver: Bool {
@@ -139,13 +141,15 @@ package final class HTTP2Session: StreamSession {
         return nghttp2_session_want_read(self.handle) == 0 && nghttp2_session_want_write(self.handle) == 0
     }
 
-    /// Whether there is something to be written.
+    /// Whether there is output to write.
     package var hasOutput: Bool {
         nghttp2_session_want_write(self.handle) != 0 || !self.ownFrames.isEmpty || !self.resetsDue.isEmpty
             || !self.rest.isEmpty || self.hasMore
     }
 
-    /// Ends the connection with a code: further input is ignored, and earlier output is still sent only where there is no error.
+    /// Closes the connection with GOAWAY.
+    ///
+    /// Further input is ignored, and pending output is sent only for NO_ERROR.
     package func end(_ code: HTTP2Code) {
         guard !self.isBroken else { return }
         self.isBroken = true
@@ -159,10 +163,9 @@ package final class HTTP2Session: StreamSession {
         self.end(.enhanceYourCalm)
     }
 
-    /// Sends GOAWAY with the last stream that is served; 2^31 - 1 for any that is on its way (RFC 9113 section 6.8).
+    /// Sends GOAWAY with the last accepted stream ID, or 2^31 - 1 to allow streams in flight (RFC 9113 section 6.8).
     ///
-    /// The library does not know of this frame: otherwise it would ignore streams that a client began before it got it, which are
-    /// served or refused here.
+    /// The frame bypasses the library, which would otherwise ignore in-flight streams that must be served or refused.
     package func sayGoodbye(lastStream: Int32, _ code: HTTP2Code = .noError) {
         self.ownFrames += [0, 0, 8, 7, 0, 0, 0, 0, 0]
         for number in [UInt32(lastStream), code.rawValue] {
@@ -170,13 +173,13 @@ package final class HTTP2Session: StreamSession {
         }
     }
 
-    /// Sends a PING, to find out whether the other side is there.
+    /// Sends a PING to check that the peer is alive.
     package func ping() {
         self.pings += 1
         nghttp2_submit_ping(self.handle, 0, nil)
     }
 
-    /// The other side has acknowledged a PING, and with it all that was sent before.
+    /// Handles a PING ACK, which shows that the peer has received everything sent before the PING.
     func pingWasAnswered() {
         self.pongs += 1
         for stream in self.earlyAnswers.take(acknowledged: self.pongs) { self.finishReset(of: stream) }
@@ -184,9 +187,9 @@ package final class HTTP2Session: StreamSession {
 
     // MARK: Output
 
-    /// Writes frames into memory that holds a frame of 16 KiB at least, and returns how many bytes they take.
+    /// Writes frames into a buffer with room for at least one 16 KiB frame, and returns the byte count.
     ///
-    /// Called when nothing else uses the session; ``hasMore`` says whether to call it again.
+    /// Not reentrant. Call again while ``hasMoreOutput`` is true.
     package func produce(into target: UnsafeMutableRawBufferPointer) -> Int {
         self.target = target
         self.written = 0
@@ -213,7 +216,7 @@ package final class HTTP2Session: StreamSession {
         return self.written
     }
 
-    /// Copies as much as there is room for.
+    /// Copies as many bytes as fit to the output buffer and keeps the rest in `overflow`.
     func take(_ bytes: UnsafeRawBufferPointer) {
         let count = min(bytes.count, self.target.count - self.written)
         if count > 0 {

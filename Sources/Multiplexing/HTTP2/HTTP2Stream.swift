@@ -3,7 +3,7 @@ import HTTPWire
 
 /// A stream of an HTTP/2 connection.
 package final class HTTP2Stream: MessageStream {
-    /// Its number; 0 for one whose request was not written yet.
+    /// The stream ID, or 0 until the request is submitted.
     package internal(set) var id: Int32
     private unowned(unsafe) let session: HTTP2Session
 
@@ -24,7 +24,7 @@ package final class HTTP2Stream: MessageStream {
         self.output = hasBody ? .begun : .complete
         self.isSent = !hasBody
         if isTunnel, self.session.takesTunnels != true {
-            // The request is sent when it is known that the backend takes such streams (RFC 8441 section 3).
+            // Defer the request until the backend is known to support extended CONNECT (RFC 8441 section 3).
             self.session.hold(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
         } else {
             self.session.submitRequest(table, from: head.firstField, on: self, hasBody: hasBody)
@@ -41,13 +41,13 @@ package final class HTTP2Stream: MessageStream {
     }
 
     override func messageWasWritten() {
-        // A request's own section is sent after all others: until that has left, the end waits to be asked for.
+        // Request HEADERS are queued after other frames, so wait until the library asks for the body before ending.
         guard self.user?.waitingBytes == 0, self.session.isServer || self.isBodyAwaited else { return }
-        // The end needs no window: where the other side grants none, it is sent in a section of its own.
+        // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
         if self.trailers != nil || !self.hasWindow { self.submitEnd() }
     }
 
-    /// Ends the own message with a section, behind all of the body.
+    /// Ends the outbound message with a HEADERS frame after the body.
     private func submitEnd() {
         let trailers = self.trailers.take()
         // The stream of a malformed request ends with a reset instead.
@@ -61,7 +61,9 @@ package final class HTTP2Stream: MessageStream {
         self.session.wasSent(self)
     }
 
-    /// Called by the library for so many bytes of the body at most; returns how many it gets, or why it gets none.
+    /// The library's body read callback.
+    ///
+    /// Returns a byte count up to `most`, or a deferred or pause code.
     func bodyWanted(_ most: Int, _ flags: inout UInt32) -> Int {
         let waiting = self.user?.waitingBytes ?? 0
         guard waiting > 0 || self.output == .complete else {
@@ -90,7 +92,7 @@ package final class HTTP2Stream: MessageStream {
     override func resetNow(_ code: HTTP2Code) { self.session.submitReset(self, code) }
 
     override var hasWindow: Bool {
-        // A stream whose request was not sent yet waits for more than a window.
+        // A stream whose request is not yet submitted is not blocked by flow control.
         guard self.id > 0 else { return true }
         return nghttp2_session_get_remote_window_size(self.session.handle) > 0
             && nghttp2_session_get_stream_remote_window_size(self.session.handle, self.id) != 0

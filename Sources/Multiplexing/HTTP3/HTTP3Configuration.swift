@@ -1,23 +1,28 @@
 package import HTTPWire
 
-/// What a server allows the clients of its HTTP/3 connections.
+/// The server's limits for HTTP/3 connections.
 package struct HTTP3Configuration: Sendable {
-    /// Limits of header and trailer sections, as text.
+    /// The limits for headers and trailers, measured in HTTP/1.1 form.
     let headLimits: HeadLimits
-    /// Streams that a client may have open at a time.
+    /// The maximum number of concurrent client streams.
     let streams: Int
-    /// In nanoseconds.
+    /// The timeouts in nanoseconds.
     let timeouts: (handshake: UInt64, idle: UInt64)
     let asksForCertificate: Bool
 
-    /// Bytes that may be on their way on all streams together; they are granted again as soon as they arrive.
+    /// The connection-level flow control window, replenished as data arrives.
     static let connectionWindow = 1 << 20
-    /// Bytes of answers that wait for a client's acknowledgement, beyond one piece for each stream: 40 MB a second at a round trip
-    /// of 100 ms.
+    /// The limit on unacknowledged response bytes, beyond one chunk per stream.
+    ///
+    /// Allows 40 MB/s at a 100 ms round trip.
     static let unacknowledgedMax = 4 << 20
-    /// IDs of a connection at a time: a client gets eight, and a new one for each that it retires; these are kept for a while.
+    /// The limit on live connection IDs.
+    ///
+    /// A client gets eight plus replacements, and retired IDs linger for a while.
     static let idsMax = 64
-    /// Streams that a client may reset in all before it has begun a request on them: the library may keep memory for each.
+    /// The total number of streams a client may reset before sending a request on them.
+    ///
+    /// The library may retain memory for each.
     static let unusedStreamsMax = 1_000
 
     package init(
@@ -32,13 +37,15 @@ package struct HTTP3Configuration: Sendable {
         self.asksForCertificate = asksForCertificate
     }
 
-    /// Bytes of a section beyond which its connection ends; a shorter one that is too long gets an answer.
+    /// The header section size that closes the connection.
     ///
-    /// One byte on the wire can stand for a field of 4 KiB, which has to be checked each time.
+    /// Smaller oversized sections get an error response.
+    ///
+    /// One byte on the wire can expand to a 4 KiB header, which must be validated each time.
     var abusiveSectionSize: Int { 4 * self.headLimits.sectionSize }
 }
 
-/// Codes of errors (RFC 9114 section 8.1).
+/// HTTP/3 error codes (RFC 9114 section 8.1).
 enum HTTP3Code: UInt64 {
     case noError = 0x100
     case internalError = 0x102
@@ -47,7 +54,7 @@ enum HTTP3Code: UInt64 {
     case requestCancelled = 0x10C
     case messageError = 0x10E
 
-    /// The code that says the same as one of HTTP/2.
+    /// Maps an HTTP/2 error code to its equivalent.
     init(_ code: HTTP2Code) {
         switch code {
         case .noError: self = .noError

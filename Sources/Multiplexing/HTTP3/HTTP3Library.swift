@@ -1,8 +1,8 @@
 import CQUIC
 
-/// The callbacks that all sessions give to the libraries; they find the session or the stream again.
+/// The QUIC and HTTP/3 library callbacks shared by all sessions.
 enum HTTP3Library {
-    /// Never changed once they are made, nor freed.
+    /// Immutable after creation and never freed.
     nonisolated(unsafe) static let events: UnsafePointer<quic_events> = {
         var events = quic_events()
         addConnectionEvents(to: &events)
@@ -45,18 +45,20 @@ enum HTTP3Library {
         }
         events.body_acknowledged = { owner, count in HTTP3Library.stream(owner) { $0.acknowledge(Int(count)) } }
         events.stream_closed = { owner in
-            // A reference is counted here, since the session drops its own.
+            // Retain the stream here, because the session releases its reference.
             Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue().wasClosed()
         }
     }
 
-    /// Calls a closure with the session that a callback is about; whoever has called the library holds a reference.
+    /// Calls `body` with a callback's session.
+    ///
+    /// The library's caller holds a reference.
     @inline(__always)
     private static func session<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Session) -> Result) -> Result {
         Unmanaged<HTTP3Session>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
-    /// The same for a stream, which its session keeps until the library has closed it.
+    /// Calls `body` with a callback's stream, which its session retains until the library closes it.
     @inline(__always)
     private static func stream<Result>(_ owner: UnsafeMutableRawPointer?, _ body: (HTTP3Stream) -> Result) -> Result {
         Unmanaged<HTTP3Stream>.fromOpaque(owner.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)

@@ -1,22 +1,24 @@
 import CQUIC
 import HTTPWire
 
-/// The server's end of an HTTP/3 connection (RFC 9114) without its socket: it takes datagrams, and produces events and datagrams.
+/// A sans-I/O HTTP/3 server connection (RFC 9114): it consumes datagrams and produces events and datagrams.
 ///
-/// The owner hands over what came with ``receive(_:from:congestion:now:)``, calls ``wake(now:)`` at ``nextTime``, lets
-/// ``settle()`` report the events to the streams' users, and sends what ``produce(into:now:)`` writes. Addresses are in the kernel's
-/// format, times in nanoseconds of the monotonic clock.
+/// The owner feeds ``receive(_:from:ecn:now:)``, calls ``handleTimeout(now:)`` at ``nextDeadline``, calls
+/// ``readComplete()`` to notify stream delegates, and sends what ``produce(into:now:)`` writes. Addresses are raw
+/// socket addresses, and times are monotonic nanoseconds.
 package final class HTTP3Session: StreamSession {
     package enum State {
         case open
-        /// This end closes the connection; its last packet is still to be produced.
+        /// Closing locally; the final packet has not been produced yet.
         case closing
-        /// This end has closed it.
+        /// Closed locally.
         case closed
-        /// The client has closed it, or its first packet could not be read.
+        /// Closed by the client, or its first packet was unreadable.
         case left
         case timedOut
-        /// The client's first packet has to be answered by a Retry packet; nothing else was sent.
+        /// The client's Initial packet requires a Retry.
+        ///
+        /// Nothing has been sent.
         case needsRetry
     }
 
@@ -26,21 +28,23 @@ package final class HTTP3Session: StreamSession {
     package private(set) var state = State.open
     /// Whether the handshake is done.
     package private(set) var isEstablished = false
-    /// The IDs that lead to this connection.
+    /// The connection's active IDs.
     package private(set) var ids: [ConnectionID] = []
-    /// Whether something was written that ``produce(into:now:)`` has not looked at.
+    /// Whether there is new output for ``produce(into:now:)``.
     package private(set) var hasOutput = false
     /// Kept for the TLS library during the handshake.
     private var identity: QUICIdentity?
-    /// The streams that the libraries know, which may be longer than their users do.
+    /// The streams still referenced by the libraries, which may outlive their delegates.
     private var known: [Int64: HTTP3Stream] = [:]
-    /// Streams whose heads wait to see whether a body follows.
+    /// Streams whose head is buffered until it is clear whether a body follows.
     var unsettled: [HTTP3Stream] = []
-    /// Bytes of answers that are kept until the client acknowledges them.
+    /// The response bytes retained until the client acknowledges them.
     var unacknowledged = 0
     private var unusedStreams = 0
 
-    /// A session that has no connection before ``open(_:from:keys:now:)``; `host` has to outlive it.
+    /// Creates a session to be started with ``open(_:from:keys:now:)``.
+    ///
+    /// `host` must outlive it.
     package init(_ configuration: HTTP3Configuration, host: any QUICHost, workspace: SectionWorkspace) {
         self.configuration = configuration
         self.host = host
@@ -54,7 +58,9 @@ package final class HTTP3Session: StreamSession {
 
     deinit { if let handle = self.handle { quic_connection_free(handle) } }
 
-    /// Makes the connection for a client's first packet, which is to be received next; false when memory has run out.
+    /// Creates the connection for an Initial packet, which must be passed to `receive` next.
+    ///
+    /// Returns false if out of memory.
     package func open(_ opening: QUICOpening, from client: UnsafeRawBufferPointer, keys: QUICKeys, now: UInt64) -> Bool
     {
         self.now = now
@@ -77,13 +83,13 @@ package final class HTTP3Session: StreamSession {
         return self.handle != nil
     }
 
-    /// Calls the libraries for something that makes output.
+    /// Runs a library call that generates output.
     func use(_ call: (OpaquePointer?) -> Void) {
         self.hasOutput = true
         call(self.handle)
     }
 
-    /// The library aborts the process when time goes back.
+    /// Keeps the session clock monotonic, because the library aborts if time goes backwards.
     private func advance(to now: UInt64) -> UInt64 {
         self.now = max(self.now, now)
         return self.now
@@ -91,7 +97,9 @@ package final class HTTP3Session: StreamSession {
 
     // MARK: Input
 
-    /// `congestion`: The ECN field of the datagram's IP header.
+    /// Processes a datagram.
+    ///
+    /// `ecn` holds the ECN bits of its IP header.
     package func receive(
         _ datagram: UnsafeRawBufferPointer,
         from client: UnsafeRawBufferPointer,
@@ -102,7 +110,7 @@ package final class HTTP3Session: StreamSession {
         self.note(quic_read(self.handle, quic_bytes(datagram), quic_bytes(client), congestion, self.advance(to: now)))
     }
 
-    /// When ``wake(now:)`` is due.
+    /// The time at which to call ``handleTimeout(now:)``.
     package var nextTime: UInt64 { self.state == .open ? quic_next_time(self.handle) : .max }
 
     package func wake(now: UInt64) {
@@ -120,17 +128,19 @@ package final class HTTP3Session: StreamSession {
         self.isBroken = true
     }
 
-    /// Tells the users of all streams what happened; to be called when all datagrams were received that had come.
+    /// Dispatches pending stream events.
+    ///
+    /// Call after receiving a batch of datagrams.
     package func settle() {
         for stream in self.unsettled { stream.settleHead(endsStream: false) }
         self.unsettled.removeAll(keepingCapacity: true)
         self.tellUsers()
     }
 
-    /// The address that the client has now; valid until the session is used again.
+    /// The client's current address; valid until the next call on the session.
     package var clientAddress: UnsafeRawBufferPointer { quic_client_address(self.handle).buffer }
 
-    // MARK: Callbacks of the handshake
+    // MARK: Handshake callbacks
 
     func issueID(to place: UnsafeMutablePointer<UInt8>, token: UnsafeMutablePointer<UInt8>) -> Bool {
         guard self.ids.count < HTTP3Configuration.idsMax else {
@@ -151,7 +161,7 @@ package final class HTTP3Session: StreamSession {
         self.host.retire(id)
     }
 
-    /// The name that the client asks for; nil for none.
+    /// The SNI name, if any.
     private var serverName: String? {
         withUnsafeTemporaryAllocation(of: CChar.self, capacity: 256) { name in
             let count = Int(quic_server_name(self.handle, name.baseAddress, UInt(name.count)))
@@ -170,7 +180,9 @@ package final class HTTP3Session: StreamSession {
         return self.isEstablished
     }
 
-    /// Gives the client a token by which its next connection proves its address; `date`: Nanoseconds since 1970.
+    /// Sends an address validation token for the client's next connection.
+    ///
+    /// `date` is in Unix nanoseconds.
     package func sendToken(keys: QUICKeys, date: UInt64) {
         self.identity = nil
         keys.current.tokens.withUnsafeBytes { secret in self.use { quic_send_token($0, quic_bytes(secret), date) } }
@@ -178,7 +190,7 @@ package final class HTTP3Session: StreamSession {
 
     // MARK: Streams
 
-    /// Nil for a request that is refused.
+    /// Creates the stream for a new request; nil if it is rejected.
     func beginRequest(_ id: Int64) -> HTTP3Stream? {
         guard !self.isBroken, let user = self.user, self.admitsRequest() else { return nil }
         let stream = HTTP3Stream(id, session: self)
@@ -190,28 +202,32 @@ package final class HTTP3Session: StreamSession {
 
     func forget(_ stream: HTTP3Stream) { self.known[stream.id] = nil }
 
-    /// Returns whether the connection goes on.
+    /// Counts a stream reset before its request started.
+    ///
+    /// Returns whether the connection stays open.
     func unusedStreamWasReset() -> Bool {
         self.unusedStreams += 1
         if self.unusedStreams > HTTP3Configuration.unusedStreamsMax { self.end(after: .requests) }
         return !self.isBroken
     }
 
-    /// Sets whether the connection is kept from timing out, as it has to be while a client waits for an answer.
+    /// Enables keep-alive, which prevents an idle timeout while the client waits for a response.
     package func keepAlive(_ isKept: Bool) {
         // Chromium gives up after 30 s of silence.
         quic_keep_alive(self.handle, isKept ? min(10_000_000_000, self.configuration.timeouts.idle / 3) : 0)
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
-    /// Sends GOAWAY; requests that are on their way are still served unless it is the final one (RFC 9114 section 5.2).
+    /// Sends GOAWAY.
+    ///
+    /// Requests in flight are still served unless `isFinal` is set (RFC 9114 section 5.2).
     package func sayGoodbye(isFinal: Bool) {
         guard self.state == .open, self.isEstablished else { return }
         self.use { quic_say_goodbye($0, isFinal) }
     }
 
-    /// Closes the connection with all that is under way.
+    /// Closes the connection and aborts all streams.
     package func end(_ code: HTTP2Code) {
         guard self.state == .open else { return }
         (self.state, self.isBroken) = (.closing, true)
@@ -225,7 +241,9 @@ package final class HTTP3Session: StreamSession {
 
     // MARK: Output
 
-    /// Writes the packets that may be sent now; returns whether it has stopped before the last, so that others get their turn.
+    /// Writes the packets that can be sent now.
+    ///
+    /// Returns true if it stopped early to be fair to other connections.
     package func produce(into sink: some PacketSink, now: UInt64) -> Bool {
         let now = self.advance(to: now)
         self.hasOutput = false
@@ -269,28 +287,34 @@ package final class HTTP3Session: StreamSession {
     }
 }
 
-/// What a connection of QUIC asks of the place where it came in; called while the session works.
+/// The services that a QUIC session needs from its listener.
+///
+/// Called from within session methods.
 package protocol QUICHost: AnyObject {
-    /// A new ID that leads to the connection from now on, and the key that it was made with; nil ends the connection.
+    /// Registers a new connection ID and returns it with its key.
+    ///
+    /// Nil closes the connection.
     func issueID() -> (id: ConnectionID, key: QUICKeys.Key)?
 
-    /// An ID is not used any more.
+    /// Unregisters a connection ID.
     func retire(_ id: ConnectionID)
 
-    /// The certificate for a client that asks for a name, or for none; nil refuses it.
+    /// The certificate for an optional SNI name.
+    ///
+    /// Nil rejects the client.
     func identity(for name: String?) -> QUICIdentity?
 
-    /// Whether a client whose handshake is done is served.
+    /// Whether to accept a client after its handshake.
     ///
-    /// `certificates`: Its chain in DER, of which nothing was checked but that it has the key of the first.
+    /// `certificates` is the unverified DER chain; only possession of the leaf's key has been checked.
     func accepts(name: String?, certificates: [[UInt8]]) -> Bool
 }
 
-/// What takes the packets of a connection.
+/// Receives a QUIC connection's outbound packets.
 package protocol PacketSink: AnyObject {
-    /// Where the next packet is to be written, with room for ``QUICPacket/sizeMax`` bytes.
+    /// The buffer for the next packet, with room for ``QUICPacket/sizeMax`` bytes.
     var room: UnsafeMutableRawPointer { get }
 
-    /// So many bytes were written there; `congestion`: The ECN field for their IP header.
+    /// Sends `count` bytes from `packetBuffer` with the given ECN bits.
     func send(_ count: Int, to address: UnsafeRawBufferPointer, congestion: UInt8)
 }

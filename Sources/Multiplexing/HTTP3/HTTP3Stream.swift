@@ -3,21 +3,20 @@ import HTTPWire
 
 /// A stream of a client's HTTP/3 connection.
 final class HTTP3Stream: MessageStream {
-    /// Bytes of the body that the library gets at once, at most.
+    /// The maximum number of body bytes passed to the library at once.
     private static let pieceMax = 16_384
 
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
-    /// The section that is being received, or that waits for ``settleHead(endsStream:)``.
+    /// The section being received, or waiting for ``deliverPendingHead(endsStream:)``.
     private var section: FieldSection?
-    /// Its size so far, as the protocol counts it.
+    /// The section's size so far, including per-header overhead.
     private var sectionSize = 0
     private var isHeadUnsettled = false
-    /// Pieces of the body that the library may have to send again, the oldest first.
+    /// Body chunks retained for retransmission, oldest first.
     private var pieces: [UnsafeMutableRawBufferPointer] = []
-    /// Bytes of the first of them that were acknowledged.
+    /// The acknowledged bytes of the first chunk.
     private var acknowledged = 0
-    /// Whether the libraries have forgotten the stream.
     private var isForgotten = false
 
     init(_ id: Int64, session: HTTP3Session) {
@@ -33,7 +32,9 @@ final class HTTP3Stream: MessageStream {
 
     // MARK: The request
 
-    /// Returns false when the section has become so long that the connection ends.
+    /// Adds a header.
+    ///
+    /// Returns false if the section is so large that the connection is closed.
     func fieldArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool) -> Bool {
         self.sectionSize += name.count + value.count + HeadLimits.fieldOverhead
         guard self.sectionSize <= self.session.configuration.abusiveSectionSize else {
@@ -47,12 +48,12 @@ final class HTTP3Stream: MessageStream {
 
     func fieldsEnded(endsStream: Bool) {
         guard self.input == .section else { return self.finishSection(endsStream: true) }
-        // The end of a stream may come apart from its head. Without this wait such a GET would seem to have a body.
+        // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
         self.isHeadUnsettled = true
         if endsStream { self.settleHead(endsStream: true) } else { self.session.unsettled.append(self) }
     }
 
-    /// Gives the user a head that has waited to see whether a body follows.
+    /// Passes the buffered head to the delegate.
     func settleHead(endsStream: Bool) {
         guard self.isHeadUnsettled else { return }
         self.isHeadUnsettled = false
@@ -86,7 +87,7 @@ final class HTTP3Stream: MessageStream {
         if isMalformed {
             self.input = .refused
         } else if self.input == .complete || self.output == .complete {
-            // A client that has its answer stops sending by a reset, and still reads the rest (RFC 9114 section 4.1).
+            // A client that has its response may reset its sending side and keep reading (RFC 9114 section 4.1).
             return
         } else {
             quic_reset(self.session.handle, self.id, HTTP3Code.requestCancelled.rawValue)
@@ -98,7 +99,7 @@ final class HTTP3Stream: MessageStream {
 
     override func widenWindow() { self.consume(BodyWindow.fullSize - BodyWindow.initialSize) }
 
-    // MARK: The answer
+    // MARK: The response
 
     override func submitInterim(_ table: FieldTable) {
         self.session.use { quic_submit_interim($0, self.id, table.fields, UInt(table.count)) }
@@ -111,7 +112,7 @@ final class HTTP3Stream: MessageStream {
 
     override func resumeBody() { self.session.use { quic_resume($0, self.id) } }
 
-    /// Called by the library for the next piece of the body.
+    /// The library's callback for the next body chunk.
     func bodyWanted(_ piece: inout quic_bytes) -> quic_body {
         guard self.closeCode == nil, let user = self.user else { return .goes_on }
         let waiting = user.waitingBytes
@@ -138,7 +139,7 @@ final class HTTP3Stream: MessageStream {
         return .ends_with_trailers
     }
 
-    /// The client has so many more bytes of the body.
+    /// Releases body bytes that the client has acknowledged.
     func acknowledge(_ count: Int) {
         self.acknowledged += count
         var done = 0
@@ -156,9 +157,9 @@ final class HTTP3Stream: MessageStream {
         piece.deallocate()
     }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Resets the stream; of one whose answer was sent whole, only the request.
+    /// Resets the stream, or only its request side if the response was sent in full.
     func finishReset() {
         guard !self.isForgotten else { return }
         let code = self.resetCode ?? .noError
@@ -168,11 +169,11 @@ final class HTTP3Stream: MessageStream {
         } else {
             quic_reset(self.session.handle, self.id, HTTP3Code(code).rawValue)
         }
-        // The libraries close it when the client has acknowledged that, which it need never do.
+        // Do not wait for the libraries to close the stream: the client may never acknowledge the reset.
         if self.isOver { self.session.streamClosed(self, code) }
     }
 
-    /// The libraries have closed the stream.
+    /// Handles the libraries closing the stream.
     func wasClosed() {
         self.isForgotten = true
         for piece in self.pieces { self.release(piece) }

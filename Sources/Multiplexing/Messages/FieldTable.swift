@@ -1,9 +1,9 @@
 import CNGHTTP2
 import HTTPWire
 
-/// Fields in the form in which the library takes them: it copies them and writes their names in lower case.
+/// A reusable array of headers in libnghttp2's format.
 ///
-/// Its memory is reused for one section after the other.
+/// The library copies them and lowercases their names.
 final class FieldTable {
     private(set) var fields: UnsafeMutablePointer<nghttp2_nv>
     private var capacity = 64
@@ -13,7 +13,7 @@ final class FieldTable {
 
     deinit { self.fields.deallocate() }
 
-    /// Entries before the fields, which are filled later.
+    /// The number of leading entries reserved for pseudo-headers.
     private var reserved = 0
 
     /// Empties the table and reserves some entries at its beginning, which are filled later.
@@ -22,15 +22,16 @@ final class FieldTable {
         self.count = places
     }
 
-    /// Appends a field; a secret one is not put into the compression table, since the sizes of other messages could reveal it
-    /// (RFC 7541 section 7.1).
+    /// Appends a header.
+    ///
+    /// Sensitive headers are never indexed, because message sizes could leak them (RFC 7541 section 7.1).
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool = false) {
         if self.count == self.capacity { self.grow() }
         self.set(self.count, name, value, isSecret: isSecret)
         self.count += 1
     }
 
-    /// Fills an entry at the beginning.
+    /// Fills a reserved entry.
     func set(_ place: Int, _ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSecret: Bool = false) {
         let flags = isSecret ? NGHTTP2_NV_FLAG_NO_INDEX.rawValue : NGHTTP2_NV_FLAG_NONE.rawValue
         self.fields[place] = nghttp2_nv(
@@ -42,14 +43,16 @@ final class FieldTable {
         )
     }
 
-    /// Appends the field of a line without its CRLF; false when the line is no field.
+    /// Appends a header line without its CRLF.
+    ///
+    /// Returns false if it is malformed.
     func add(line: UnsafeRawBufferPointer) -> Bool {
         guard let field = WrittenField(line) else { return false }
         self.add(field.name, field.value)
         return true
     }
 
-    /// Keeps the fields of these names, which are in lower case, out of the compression table.
+    /// Keeps the headers with these lowercase names out of the compression table.
     func protect(_ names: [[UInt8]]) {
         guard !names.isEmpty else { return }
         for place in self.reserved..<self.count {
@@ -60,7 +63,7 @@ final class FieldTable {
         }
     }
 
-    /// Takes out the fields of a name, which is in lower case.
+    /// Removes all headers with this lowercase name.
     func remove(_ name: StaticString) {
         var kept = self.reserved
         for place in self.reserved..<self.count {
@@ -72,7 +75,7 @@ final class FieldTable {
         self.count = kept
     }
 
-    /// The value of the last field of a name, which is in lower case; nil when there is none.
+    /// The value of the last header with this lowercase name, if any.
     func value(of name: StaticString) -> UnsafeRawBufferPointer? {
         for place in (0..<self.count).reversed() {
             let field = self.fields[place]
@@ -99,13 +102,13 @@ final class FieldTable {
     }
 }
 
-/// A field line as this node writes it.
+/// The name and value of a header line that the proxy serialized.
 struct WrittenField {
     let name: UnsafeRawBufferPointer
-    /// Without the white space around it.
+    /// The trimmed value.
     let value: UnsafeRawBufferPointer
 
-    /// Reads a line without its CRLF; nil when it is no field.
+    /// Splits a line without its CRLF; nil if it is not a header.
     init?(_ line: UnsafeRawBufferPointer) {
         guard let colon = line.firstIndex(of: UInt8(ascii: ":")), colon > 0 else { return nil }
         var (start, end) = (colon + 1, line.count)
@@ -118,15 +121,15 @@ struct WrittenField {
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 }
 }
 
-/// The lines of text as this node writes it: each ends with CRLF.
+/// Splits the proxy's own output into CRLF-terminated lines.
 struct WrittenLines {
     private let text: UnsafeRawBufferPointer
-    /// Bytes of the lines that were handed out.
+    /// The number of bytes consumed.
     private(set) var position = 0
 
     init(_ text: UnsafeRawBufferPointer) { self.text = text }
 
-    /// The next line, without its CRLF; nil when there is no whole one.
+    /// Returns the next complete line without its CRLF, if any.
     mutating func next() -> UnsafeRawBufferPointer? {
         let start = self.position
         let end = FieldText.lineEnd(in: self.text, from: start)

@@ -1,11 +1,11 @@
 import HTTPWire
 
-/// How a body that arrives in DATA frames is framed when it is forwarded as HTTP/1.1.
+/// The HTTP/1.1 framing applied to a body that arrives in DATA frames.
 enum FramedBody: Equatable {
     case none
-    /// The length was announced, and this many bytes are still to come; they need no framing.
+    /// Content-Length is known, and this many bytes remain.
     case length(UInt64)
-    /// Each piece that arrives becomes a chunk.
+    /// Each received buffer becomes a chunk.
     case chunked
     /// The bytes belong to another protocol, and are forwarded unchanged.
     case tunnel
@@ -13,7 +13,9 @@ enum FramedBody: Equatable {
     /// Whether all announced bytes have arrived, or there is no body.
     var isWhole: Bool { self == .none || self == .length(0) }
 
-    /// Forwards a piece; throws when the body is longer than announced.
+    /// Forwards body data.
+    ///
+    /// Throws if it exceeds Content-Length.
     mutating func append(_ data: UnsafeRawBufferPointer, to user: any MessageStreamUser) throws(SectionFault) {
         switch self {
         case .none: throw .malformedLength
@@ -32,10 +34,11 @@ enum FramedBody: Equatable {
         }
     }
 
-    /// Forwards the body's end; throws when the body is shorter than announced.
+    /// Ends the body.
     ///
-    /// `trailers`: The lines of the trailer section; nil for none. HTTP/1.1 has trailers only after a chunked body, so they are
-    /// left out after any other.
+    /// Throws if it is shorter than Content-Length.
+    ///
+    /// Serialized `trailers` are dropped unless the body is chunked, because HTTP/1.1 has no other way to send them.
     mutating func end(trailers: UnsafeRawBufferPointer?, to user: any MessageStreamUser) throws(SectionFault) {
         let framing = self
         self = .none

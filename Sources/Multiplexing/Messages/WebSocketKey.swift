@@ -2,17 +2,17 @@ import Base
 import Cryptography
 package import HTTPWire
 
-/// The key of a WebSocket's handshake over HTTP/1.1, and the only right answer to it (RFC 6455 section 4).
+/// The key of an HTTP/1.1 WebSocket handshake and its accept value (RFC 6455 section 4).
 ///
-/// HTTP/2 has no such keys (RFC 8441 section 5.1): so the node makes one for clients that speak HTTP/2, and answers it for
-/// backends that do.
+/// HTTP/2 has no such key (RFC 8441 section 5.1), so the proxy generates the key for HTTP/2 clients and the accept
+/// value for HTTP/2 backends.
 package struct WebSocketKey: Equatable, Sendable {
     /// The value of `Sec-WebSocket-Key`.
     package let text: String
 
     init(_ text: String) { self.text = text }
 
-    /// A key of random bits.
+    /// Creates a key from 128 random bits.
     init(_ bits: (UInt64, UInt64)) {
         self.text = withUnsafeBytes(of: bits) { Base64.text(of: Array($0)) }
     }
@@ -22,7 +22,7 @@ package struct WebSocketKey: Equatable, Sendable {
         Base64.text(of: SHA1.hash(Array((self.text + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11").utf8)))
     }
 
-    /// Whether the parsed head of a response has the right answer.
+    /// Whether the parsed response has the correct `Sec-WebSocket-Accept`.
     package func isAnswered(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
         let name = UnsafeRawBufferPointer("sec-websocket-accept")
         guard let index = parser.firstField(named: name, in: bytes) else { return false }
@@ -30,10 +30,12 @@ package struct WebSocketKey: Equatable, Sendable {
     }
 }
 
-/// The protocol that an HTTP/1.1 request wants to change to: over HTTP/2 a stream is opened for it (RFC 8441).
+/// An HTTP/1.1 Upgrade request, which becomes an extended CONNECT stream in HTTP/2 (RFC 8441).
 struct ProtocolChange: Equatable {
     /// The protocol's name, such as `websocket`.
     let name: String
-    /// The key that the node answers in the backend's place; nil where the request has none.
+    /// The WebSocket key, if any.
+    ///
+    /// The proxy computes its accept value on the backend's behalf.
     let key: WebSocketKey?
 }

@@ -1,47 +1,46 @@
 import CNGHTTP2
 import HTTPWire
 
-/// The head of a message as this node writes it in HTTP/1.1, whose fields are in a ``FieldTable``.
+/// Translates an HTTP/1.1 head serialized by the proxy into an ``OutboundHeaderList``.
 ///
-/// The strict parser has checked it before, so nothing is validated here; text in any other form than the node's is no head.
+/// The strict parser has already validated it. Only the proxy's exact output format is accepted.
 struct WrittenHead {
-    /// How the receiver knows where the body ends.
+    /// How the body is delimited.
     enum Framing: Equatable {
-        /// No field says that there is one.
+        /// No header indicates a body.
         case none
         case length(UInt64)
         case chunked
     }
 
-    /// Bytes of the head, its empty line included.
+    /// The head's length in bytes, including the empty line.
     private(set) var length = 0
     private(set) var framing = Framing.none
     private(set) var status = 0
-    /// Whether it is a HEAD request, whose answer has no body.
+    /// Whether this is a HEAD request, whose response has no body.
     private(set) var isHead = false
-    /// The protocol that a request wants to change to; nil for none.
+    /// The requested protocol upgrade, if any.
     private(set) var change: ProtocolChange?
     /// The first entry of the table that is used.
     private(set) var firstField = 0
 
-    // Noted while the fields are read.
+    // Collected while reading the headers.
     private var host = UnsafeRawBufferPointer(start: nil, count: 0)
     private var clientScheme = UnsafeRawBufferPointer(start: nil, count: 0)
     private var upgrade: UnsafeRawBufferPointer?
     private var key: WebSocketKey?
     private var isGRPC = false
 
-    /// Reads the head of a response; nil when the text is none.
+    /// Translates a response head; nil if it is malformed.
     ///
-    /// `isGRPC`: Whether it answers a call of gRPC.
+    /// `isGRPC` marks the response to a gRPC call.
     init?(response text: UnsafeRawBufferPointer, to table: FieldTable, isGRPC: Bool) {
         table.clear(keeping: 1)
         var lines = WrittenLines(text)
         guard let line = lines.next(), line.count >= 12, line.begins(with: "HTTP/1.1 ") else { return nil }
         let status = UnsafeRawBufferPointer(rebasing: line[9..<12])
         self.status = status.reduce(0) { $0 * 10 + Int($1 &- 0x30) }
-        // HTTP/2 answers a change of the protocol with status 200, and without the answer to a WebSocket's key (RFC 8441 section
-        // 5).
+        // HTTP/2 accepts an upgrade with status 200 and no Sec-WebSocket-Accept (RFC 8441 section 5).
         let isChange = self.status == 101
         table.set(0, UnsafeRawBufferPointer(":status"), isChange ? UnsafeRawBufferPointer("200") : status)
         while let line = lines.next() {
@@ -53,7 +52,7 @@ struct WrittenHead {
             if isChange, ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("sec-websocket-accept")) {
                 continue
             }
-            // The answer to a failed call is a single section without a body, in which gRPC does not expect a Content-Length.
+            // A failed gRPC call gets a trailers-only response, which should have no Content-Length.
             if isGRPC, KnownField(field.name) == .contentLength, field.value.equals("0") {
                 self.framing = .length(0)
                 continue
@@ -63,11 +62,11 @@ struct WrittenHead {
         return nil
     }
 
-    /// Reads the head of a request; nil when the text is none.
+    /// Translates a request head; nil if it is malformed.
     ///
-    /// `scheme`: The connection's scheme, for a request without X-Forwarded-Proto.
+    /// `scheme` is used if X-Forwarded-Proto is absent.
     init?(request text: UnsafeRawBufferPointer, to table: FieldTable, scheme: StaticString) {
-        // Room for the pseudo fields, of which four are there always.
+        // Reserve the pseudo-headers, four of which are always present.
         table.clear(keeping: 5)
         var lines = WrittenLines(text)
         guard let line = lines.next(), let methodEnd = line.firstIndex(of: 0x20),
@@ -85,7 +84,7 @@ struct WrittenHead {
             self.add(field, to: table)
         }
         guard self.length > 0 else { return nil }
-        // Some implementations of gRPC refuse calls without this field.
+        // Some gRPC implementations reject calls without this header.
         if self.isGRPC { table.add(UnsafeRawBufferPointer("te"), UnsafeRawBufferPointer("trailers")) }
         if let upgrade = self.upgrade {
             self.change = ProtocolChange(name: String(decoding: upgrade, as: UTF8.self), key: self.key)
@@ -102,7 +101,7 @@ struct WrittenHead {
         table.set(4, UnsafeRawBufferPointer(":path"), target)
     }
 
-    /// Adds a field to the table, unless it only concerns one connection of HTTP/1.1, and notes what it says about the message.
+    /// Adds a header unless it is hop-by-hop, and records what it says about the message.
     private mutating func add(_ field: WrittenField, to table: FieldTable) {
         var isSecret = false
         switch KnownField(field.name) {
@@ -126,7 +125,9 @@ struct WrittenHead {
         table.add(field.name, field.value, isSecret: isSecret)
     }
 
-    /// Notes what is needed of other fields, such as a WebSocket's key; returns whether the field is secret.
+    /// Records values such as the WebSocket key.
+    ///
+    /// Returns whether the header is sensitive.
     private mutating func note(_ field: WrittenField) -> Bool {
         switch field.name.count {
         case 12 where ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("content-type")):

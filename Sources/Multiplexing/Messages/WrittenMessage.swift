@@ -1,10 +1,10 @@
 import HTTPWire
 
-/// The progress of a message that this node writes in HTTP/1.1, while it is turned into frames.
+/// Tracks an outbound HTTP/1.1 message while it is converted to frames.
 ///
-/// Heads and lines always come whole, since the node writes them whole.
+/// Heads and lines are never split, because the proxy writes them whole.
 struct WrittenMessage {
-    /// What the next bytes are.
+    /// Classifies the next bytes of the message.
     enum Part {
         case head
         /// This many bytes of the body.
@@ -17,18 +17,20 @@ struct WrittenMessage {
         case end(Int)
         /// There are no usable bytes.
         case nothing
-        /// The bytes are not what this node writes.
+        /// The bytes are not in the proxy's output format.
         case broken
     }
 
     private enum State {
         /// Before a head. Can transition to all others.
         case head
-        /// This many bytes of the body are to come.
+        /// This many body bytes remain.
         ///
-        /// Can transition to ``over``.
+        /// Can transition to ``finished``.
         case length(UInt64)
-        /// Within a chunked body. Can transition to ``over``.
+        /// Inside a chunked body.
+        ///
+        /// Can transition to ``finished``.
         case chunks(ChunkedDecoder)
         /// All further bytes belong to another protocol.
         case tunnel
@@ -38,7 +40,7 @@ struct WrittenMessage {
 
     private var state = State.head
 
-    /// Notes that a head was used, and what follows it.
+    /// Moves past the head to a body with the given framing.
     mutating func headWasUsed(_ framing: WrittenHead.Framing, isTunnel: Bool) {
         switch framing {
         case _ where isTunnel: self.state = .tunnel
@@ -51,10 +53,10 @@ struct WrittenMessage {
         }
     }
 
-    /// Nothing more belongs to the message.
+    /// Marks the message as complete.
     mutating func end() { self.state = .over }
 
-    /// What the first of the bytes are.
+    /// Classifies the start of `bytes`.
     mutating func next(_ bytes: UnsafeRawBufferPointer) -> Part {
         switch self.state {
         case .head: return bytes.isEmpty ? .nothing : .head

@@ -1,34 +1,34 @@
-/// What a packet names its connection by: up to 20 bytes.
+/// A QUIC connection ID of up to 20 bytes.
 ///
-/// Those that a node issues have this layout, which all releases keep:
+/// IDs issued by a node use this layout, which is stable across releases:
 ///
-/// | bytes | hold |
+/// | bytes | content |
 /// |---|---|
-/// | 0 | ``Kind``: three bits for the kind, and five for the length that follows |
+/// | 0 | ``Kind``: three bits for the kind and five for the remaining length |
 /// | 1 to 16 | one AES block with the ``QUICHome`` and six random bytes |
-/// | 17 | the slot, which is the socket's place among those of its port, XOR byte 1 |
-/// | 18, 19 | bytes 2 and 3 again, by which the kernel tells these IDs from those that clients make up |
+/// | 17 | the slot (the socket's index among those on its port), XOR byte 1 |
+/// | 18, 19 | a copy of bytes 2 and 3, which lets the kernel tell these IDs from client-chosen ones |
 package struct ConnectionID: Hashable, Sendable {
-    /// What a packet is whose ID has the layout above.
+    /// The role of a packet with a node-issued ID.
     package enum Kind: UInt8 {
-        /// A packet of a client.
+        /// A packet sent directly by a client.
         case client = 0x33
-        /// The same, which another host has received and forwards.
+        /// A client packet relayed by another host.
         case forwarded = 0x53
         /// A packet that another host is to send to its client.
         case returned = 0x73
     }
 
     package static let size = 20
-    /// Where the slot is, and the byte that hides it.
+    /// The offsets of the slot byte and of the byte that masks it.
     package static let slotPlaces = (slot: 17, mask: 1)
-    /// Where two bytes are, and their copy.
+    /// The offsets of the two check bytes and of their copy.
     package static let checkPlaces = (original: 2, copy: 18)
 
-    /// The bytes, zeros behind them, and their number in the last place.
+    /// The zero-padded ID, with its length in the last byte.
     private var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
 
-    /// Nil for more bytes than an ID has.
+    /// Returns nil if `bytes` is longer than 20.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count <= Self.size else { return nil }
         withUnsafeMutableBytes(of: &self.words) { own in
@@ -37,7 +37,7 @@ package struct ConnectionID: Hashable, Sendable {
         }
     }
 
-    /// An ID of the layout above.
+    /// Creates an ID in the node-issued layout.
     init(_ kind: Kind, block: [UInt8], slot: Int) {
         withUnsafeMutableBytes(of: &self.words) { own in
             own.copyBytes(from: [kind.rawValue] + block + [UInt8(slot) ^ block[0], block[1], block[2]])
@@ -49,7 +49,7 @@ package struct ConnectionID: Hashable, Sendable {
         withUnsafeBytes(of: self.words) { body(UnsafeRawBufferPointer(rebasing: $0[..<Int($0[$0.count - 1])])) }
     }
 
-    /// Nil for an ID of another layout.
+    /// The packet kind; nil if the ID was not issued by a node.
     package var kind: Kind? {
         self.withBytes { bytes in
             let (original, copy) = Self.checkPlaces
@@ -61,10 +61,10 @@ package struct ConnectionID: Hashable, Sendable {
         }
     }
 
-    /// Only of an ID that has a ``kind``.
+    /// The socket index; valid only if ``kind`` is not nil.
     package var slot: Int { self.withBytes { Int($0[Self.slotPlaces.slot] ^ $0[Self.slotPlaces.mask]) } }
 
-    /// Only of an ID that has a ``kind``.
+    /// The encrypted block; valid only if ``kind`` is not nil.
     var block: [UInt8] { self.withBytes { Array($0[1...16]) } }
 
     package static func == (one: Self, other: Self) -> Bool { one.words == other.words }

@@ -1,10 +1,10 @@
 import CQUIC
 
-/// A certificate with its chain and its key, as the TLS library of QUIC takes it.
+/// A certificate chain and private key for QUIC's TLS library.
 package final class QUICIdentity {
     let handle: OpaquePointer
 
-    /// Reads certificates and a key in DER; nil when they cannot be used.
+    /// Loads DER certificates and a DER key; nil if they are invalid.
     package init?(chain: [[UInt8]], key: [UInt8]) {
         let made = chain.flatMap(\.self).withUnsafeBytes { all in
             var rest = all[...]

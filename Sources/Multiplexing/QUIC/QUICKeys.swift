@@ -1,9 +1,11 @@
 import CQUIC
 package import Cryptography
 
-/// Which sockets a connection belongs to: only members can read this from its IDs.
+/// Identifies the group of sockets that owns a connection.
+///
+/// Only cluster members can decrypt it from a connection ID.
 package struct QUICHome: Hashable, Sendable {
-    /// A hash of whose sockets they are.
+    /// A hash of the name of the host or node that owns the sockets.
     package struct Owner: Hashable, Sendable {
         let bytes: [UInt8]
 
@@ -16,7 +18,7 @@ package struct QUICHome: Hashable, Sendable {
 
     package let owner: Owner
     package let port: UInt16
-    /// A hash of the address that they are bound to, since one port may have several.
+    /// A hash of the bind address, since several addresses may share a port.
     private let address: [UInt8]
 
     package init(_ owner: Owner, address: String, port: UInt16) {
@@ -41,16 +43,16 @@ package struct QUICHome: Hashable, Sendable {
     }
 }
 
-/// The keys of QUIC, which all nodes of a cluster derive alike from the cluster's.
+/// The QUIC keys, which every node derives identically from the cluster key.
 package struct QUICKeys: Sendable {
-    /// Those that come from one secret.
+    /// The keys derived from one secret.
     package struct Key: Sendable {
         fileprivate let ids: AES128
-        /// Of the tokens by which clients prove their addresses.
+        /// The secret for address validation tokens.
         let tokens: [UInt8]
-        /// Of the tokens that prove stateless resets.
+        /// The secret for stateless reset tokens.
         let resets: [UInt8]
-        /// Of TLS's session tickets.
+        /// The key for TLS session tickets.
         let tickets: [UInt8]
         /// Authenticates packets between hosts.
         let relay: HMACSHA256
@@ -67,7 +69,7 @@ package struct QUICKeys: Sendable {
             self.relay = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
-        /// A new ID that leads to a slot of a home.
+        /// Creates a connection ID that routes to a slot of a socket group.
         package func makeID(_ home: QUICHome, slot: Int) -> ConnectionID {
             var block = home.bytes
             let used = block.count
@@ -76,13 +78,15 @@ package struct QUICKeys: Sendable {
             return ConnectionID(.client, block: self.ids.encrypt(block), slot: slot)
         }
 
-        /// Where an ID leads, if it was made with this key; otherwise the result is random.
+        /// Decrypts an ID's socket group.
+        ///
+        /// The result is random if the ID was made with another key.
         package func home(of id: ConnectionID) -> QUICHome { QUICHome(block: self.ids.decrypt(id.block)) }
     }
 
-    /// The one that all new things are made with.
+    /// The key for new IDs, tokens and tickets.
     package let current: Key
-    /// That one, and those that other nodes may use while the cluster's key is changed.
+    /// The current key plus those that other nodes may use during key rotation.
     package let all: [Key]
 
     package init(_ secret: SymmetricKey, others: [SymmetricKey] = []) {

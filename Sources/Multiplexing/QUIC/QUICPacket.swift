@@ -1,21 +1,21 @@
 import CQUIC
 
-/// What the first bytes of a datagram say in every version of QUIC (RFC 8999), and the answers that need no connection.
+/// A view of a datagram's version-independent QUIC header (RFC 8999), which can also write stateless responses.
 ///
-/// It points into the datagram. Each answer is written to a place with room for ``sizeMax`` bytes, and is shorter than its cause;
-/// its length is returned, and 0 for none.
+/// Each `write` method needs a buffer of ``sizeMax`` bytes and returns the response's length, or 0 for no response.
+/// Responses are always shorter than the packet that triggered them.
 package struct QUICPacket {
     package enum Form {
-        /// A packet of a connection whose handshake is over.
+        /// A short-header packet, used after the handshake.
         case short
-        /// A packet of a handshake in version 1.
+        /// A version 1 long-header packet, used during the handshake.
         case long
         case otherVersion
     }
 
-    /// Bytes of the longest datagram that is sent.
+    /// The maximum size of an outbound datagram.
     package static let sizeMax = Int(QUIC_PACKET_MAX)
-    /// Bytes that a datagram needs to begin a connection (RFC 9000 section 14.1).
+    /// The minimum size of a datagram that opens a connection (RFC 9000 section 14.1).
     private static let openingMin = 1_200
 
     package let form: Form
@@ -23,7 +23,7 @@ package struct QUICPacket {
     private let destination: UnsafeRawBufferPointer
     private var source = UnsafeRawBufferPointer(start: nil, count: 0)
 
-    /// Nil for a datagram that no client sends.
+    /// Returns nil if the datagram is not a valid client packet.
     package init?(_ datagram: UnsafeRawBufferPointer) {
         guard datagram.count > ConnectionID.size else { return nil }
         self.datagram = datagram
@@ -34,23 +34,23 @@ package struct QUICPacket {
         }
         let version = UInt32(bigEndian: datagram.loadUnaligned(fromByteOffset: 1, as: UInt32.self))
         let middle = 6 + Int(datagram[5])
-        // Version 0 is a server's list of versions.
+        // Version 0 is Version Negotiation, which only servers send.
         guard version != 0, middle < datagram.count, middle + Int(datagram[middle]) < datagram.count else { return nil }
         self.form = version == 1 ? .long : .otherVersion
         self.destination = UnsafeRawBufferPointer(rebasing: datagram[6..<middle])
         self.source = UnsafeRawBufferPointer(rebasing: datagram[(middle + 1)...].prefix(Int(datagram[middle])))
     }
 
-    /// The connection that it is for; nil where its ID is too long for version 1.
+    /// The destination connection ID; nil if it is too long for version 1.
     package var id: ConnectionID? { ConnectionID(self.destination) }
 
-    /// Tells a client of another version which one there is.
+    /// Writes a Version Negotiation packet.
     package func writeVersions(to target: UnsafeMutableRawPointer) -> Int {
         guard self.datagram.count >= Self.openingMin else { return 0 }
         return max(0, quic_write_versions(target, quic_bytes(self.source), quic_bytes(self.destination)))
     }
 
-    /// Tells a client that its connection is gone (RFC 9000 section 10.3); `key`: The one that made the packet's ID.
+    /// Writes a stateless reset (RFC 9000 section 10.3), using the `key` that issued the packet's ID.
     package func writeReset(to target: UnsafeMutableRawPointer, key: QUICKeys.Key) -> Int {
         let count = UInt(min(self.datagram.count - 1, 43))
         return key.resets.withUnsafeBytes {
@@ -59,13 +59,13 @@ package struct QUICPacket {
     }
 }
 
-/// A packet that can begin a connection; it points into its datagram.
+/// A view of a QUIC Initial packet.
 ///
-/// Addresses are in the kernel's format, dates in nanoseconds since 1970.
+/// Addresses are raw socket addresses, and dates are Unix nanoseconds.
 package struct QUICOpening {
     private(set) var library = quic_opening()
 
-    /// Reads a packet and checks its token; nil when it begins no connection.
+    /// Parses a packet and verifies its token; nil if it cannot open a connection.
     package init?(_ packet: QUICPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, date: UInt64) {
         guard packet.form == .long, quic_opening_read(&self.library, quic_bytes(packet.datagram)) else { return nil }
         for key in keys.all where !self.isProven {
@@ -73,13 +73,15 @@ package struct QUICOpening {
         }
     }
 
-    /// Whether the client has shown that it receives at its address.
+    /// Whether a token has validated the client's address.
     package var isProven: Bool { self.library.proof == .retry || self.library.proof == .earlier }
 
-    /// Whether it answers a Retry packet with a token that is no good; such a client takes no second one.
+    /// Whether the packet carries an invalid Retry token.
+    ///
+    /// Clients do not accept a second Retry.
     package var hasWrongToken: Bool { self.library.proof == .wrong }
 
-    /// Asks the client to send its packet again to a new ID, with a token that proves its address.
+    /// Writes a Retry packet with a new connection ID and an address validation token.
     package func writeRetry(
         to target: UnsafeMutableRawPointer,
         id: ConnectionID,
@@ -95,7 +97,7 @@ package struct QUICOpening {
         }
     }
 
-    /// Tells the client that it gets no connection.
+    /// Writes a packet that rejects the connection.
     package func writeRefusal(to target: UnsafeMutableRawPointer) -> Int {
         var opening = self.library
         return max(0, quic_write_refusal(target, &opening))

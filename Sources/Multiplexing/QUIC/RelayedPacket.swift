@@ -1,20 +1,20 @@
 import Cryptography
 
-/// A client's packet on its way between two hosts: from the one that received it to the one that has its connection, or back.
+/// A QUIC packet relayed between the host that the client reached and the host that owns the connection.
 ///
-/// It goes to the other host's port of QUIC and begins like a packet with a short header, so that the kernel there gives it to the
-/// right socket. All releases keep this layout:
+/// It is sent to the other host's QUIC port and starts like a short-header packet, so that the kernel steers it to the
+/// right socket. The layout is stable across releases:
 ///
-/// | bytes | hold |
+/// | bytes | content |
 /// |---|---|
 /// | 1 | 0x40 |
-/// | 20 | a ``ConnectionID`` of the kind `forwarded` or `returned`, with the slot that is to get it |
-/// | 2 | the port of the host that received it from the client |
-/// | 1 | that host's slot |
-/// | 1 | the ECN field |
-/// | 48 | the client's address in the kernel's format, and the address that it sent to |
-/// | any | the packet, which QUIC has encrypted |
-/// | 16 | the beginning of the HMAC-SHA256 of all that |
+/// | 20 | a `forwarded` or `returned` ``ConnectionID`` with the destination slot |
+/// | 2 | the ingress host's port |
+/// | 1 | the ingress host's slot |
+/// | 1 | the ECN bits |
+/// | 48 | the client's raw socket address and the address it sent to |
+/// | any | the encrypted QUIC packet |
+/// | 16 | the truncated HMAC-SHA256 of all the above |
 package struct RelayedPacket: Equatable {
     package static let addressesSize = 48
     private static let headSize = 1 + ConnectionID.size + 4 + addressesSize
@@ -23,7 +23,7 @@ package struct RelayedPacket: Equatable {
     /// The port and the slot at which the client's packets arrive.
     package var entrance: (port: UInt16, slot: Int)
     package var congestion: UInt8
-    /// ``addressesSize`` bytes.
+    /// The client and local addresses, ``addressesSize`` bytes in total.
     package var addresses: [UInt8]
     package var packet: [UInt8]
 
@@ -34,7 +34,7 @@ package struct RelayedPacket: Equatable {
         self.packet = packet
     }
 
-    /// Reads a datagram; nil unless a node with one of the keys has made it.
+    /// Parses a datagram; nil unless one of the keys authenticates it.
     package init?(_ datagram: UnsafeRawBufferPointer, keys: QUICKeys) {
         guard datagram.count > Self.headSize + Self.codeSize else { return nil }
         let (bytes, code) = (Array(datagram.dropLast(Self.codeSize)), Array(datagram.suffix(Self.codeSize)))

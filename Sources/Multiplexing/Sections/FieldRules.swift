@@ -1,9 +1,9 @@
 import HTTPWire
 
 extension KnownField {
-    /// Recognizes a field of a header or trailer section; throws when it breaks the rules for all fields (RFC 9113 section 8.2).
+    /// Validates and classifies a header or trailer (RFC 9113 section 8.2).
     ///
-    /// Such a field could mean something else once it is written as text.
+    /// An invalid one could change meaning when serialized as HTTP/1.1.
     init(checking name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
         guard FieldText.isName(name) else { throw .malformedName }
         guard FieldText.isValue(value) else { throw .malformedValue }
@@ -16,7 +16,7 @@ extension KnownField {
 }
 
 extension UnsafeRawBufferPointer {
-    /// Whether the bytes are those of a text, letter by letter.
+    /// Whether the bytes equal `text` exactly.
     @inline(__always)
     func equals(_ text: StaticString) -> Bool {
         guard self.count == text.utf8CodeUnitCount else { return false }
@@ -24,19 +24,20 @@ extension UnsafeRawBufferPointer {
         return true
     }
 
-    /// Whether the bytes begin with a text.
     func begins(with text: StaticString) -> Bool {
         self.count >= text.utf8CodeUnitCount
             && UnsafeRawBufferPointer(rebasing: self[..<text.utf8CodeUnitCount]).equals(text)
     }
 
-    /// Whether it is the content type of calls of gRPC; gRPC-Web is another protocol, whose trailers are in the body.
+    /// Whether this is a gRPC content type.
+    ///
+    /// Excludes gRPC-Web, which carries its trailers in the body.
     var isGRPC: Bool {
         guard self.begins(with: "application/grpc") else { return false }
         return self.count == 16 || self[16] == UInt8(ascii: "+") || self[16] == UInt8(ascii: ";")
     }
 
-    /// The value of a Content-Length field; nil when it is none.
+    /// The bytes parsed as a Content-Length; nil if invalid.
     var contentLength: UInt64? {
         guard !self.isEmpty else { return nil }
         var length: UInt64 = 0

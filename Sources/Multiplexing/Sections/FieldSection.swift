@@ -1,18 +1,17 @@
 import HTTPWire
 
-/// A section of fields that is being received, and is written as text of HTTP/1.1 on the way.
+/// Translates an inbound HTTP/2 or HTTP/3 header section to HTTP/1.1 as it arrives.
 ///
-/// The strict parser checks that text like any other. Only what is an error of HTTP/2 alone is refused here, and above all what
-/// would mean something else as text. A section that is longer than its limit is cut off just behind it, so that the parser finds
-/// it too long, too.
+/// The strict parser validates the result, so this class rejects only HTTP/2-specific errors and anything that would
+/// change meaning in HTTP/1.1. An oversized section is truncated just past its limit so that the parser rejects it.
 class FieldSection {
-    /// What is wrong with it, and the field where that is one.
+    /// The violated rule and, if relevant, the header's name.
     struct Fault: Error {
         let rule: SectionFault
         let field: String?
     }
 
-    /// The most bytes of text that are kept.
+    /// The maximum size of the translated section.
     final var limit = 0
     final var fault: Fault?
 
@@ -31,13 +30,13 @@ class FieldSection {
         }
     }
 
-    /// Adds a field to the text.
+    /// Appends a header to the translation.
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {}
 
-    /// Gives the whole section to its stream.
+    /// Delivers the completed section to its stream.
     func complete(_ stream: MessageStream, endsStream: Bool) throws(SectionFault) {}
 
-    /// The same, with a fault that was found before.
+    /// Throws any earlier violation, or else completes the section.
     final func finish(_ stream: MessageStream, endsStream: Bool) throws(Fault) {
         if let fault = self.fault { throw fault }
         do throws(SectionFault) {
@@ -49,9 +48,9 @@ class FieldSection {
 }
 
 extension HeadLimits {
-    /// Bytes that HTTP/2 and HTTP/3 count for each field besides its text (RFC 9113 section 6.5.2).
+    /// The per-header overhead that HTTP/2 and HTTP/3 add to a section's size (RFC 9113 section 6.5.2).
     static let fieldOverhead = 32
 
-    /// The size of the largest section, counted so.
+    /// The maximum section size, including that overhead.
     var sectionSize: Int { self.headerSize + Self.fieldOverhead * self.headerFields }
 }

@@ -1,12 +1,11 @@
 import HTTPWire
 
-/// Text that is put together piece by piece, in memory that serves the next one too.
+/// A growable byte buffer that is reused between messages.
 struct GrowingText: ~Copyable {
     private var base: UnsafeMutableRawPointer
     private var capacity: Int
     private(set) var count = 0
 
-    /// An empty text with room for so many bytes.
     init(capacity: Int = 1_024) {
         self.base = .allocate(byteCount: capacity, alignment: 8)
         self.capacity = capacity
@@ -14,10 +13,10 @@ struct GrowingText: ~Copyable {
 
     deinit { self.base.deallocate() }
 
-    /// The text; valid until the next change.
+    /// The contents; valid until the next mutation.
     var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: self.base, count: self.count) }
 
-    /// Removes the text, and releases memory that only few texts need.
+    /// Empties the buffer and releases excess capacity.
     mutating func clear() {
         self.count = 0
         guard self.capacity > Self.keptMax else { return }
@@ -26,7 +25,7 @@ struct GrowingText: ~Copyable {
         self.capacity = Self.keptMax
     }
 
-    /// Bytes that are kept for the next text at most.
+    /// The maximum capacity kept after `clear()`.
     private static let keptMax = 16_384
 
     mutating func append(_ bytes: UnsafeRawBufferPointer) {
@@ -40,7 +39,9 @@ struct GrowingText: ~Copyable {
         self.append(UnsafeRawBufferPointer(text))
     }
 
-    /// Appends text that is made at run time; without the label, literals would be taken for such text.
+    /// Appends a `String`.
+    ///
+    /// The label keeps literals on the `StaticString` overload.
     mutating func append(string text: String) {
         var text = text
         text.withUTF8 { self.append(UnsafeRawBufferPointer($0)) }
@@ -59,7 +60,7 @@ struct GrowingText: ~Copyable {
         self.count += count
     }
 
-    /// Appends the field that announces a body's length.
+    /// Appends a Content-Length header.
     mutating func appendLength(_ length: UInt64) {
         self.append("Content-Length: ")
         withUnsafeTemporaryAllocation(byteCount: 20, alignment: 1) { digits in
@@ -74,7 +75,6 @@ struct GrowingText: ~Copyable {
         self.append("\r\n")
     }
 
-    /// Appends a range of another text's bytes.
     mutating func append(_ range: ByteRange, of bytes: UnsafeRawBufferPointer) {
         self.append(UnsafeRawBufferPointer(rebasing: bytes[range.offset..<range.end]))
     }

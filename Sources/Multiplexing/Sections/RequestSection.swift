@@ -2,19 +2,19 @@ import HTTPWire
 
 /// A request's header section, which becomes the head of an HTTP/1.1 request.
 final class RequestSection: FieldSection {
-    /// What the stream has to know about the request besides its text.
+    /// Request metadata that the stream needs in addition to the head.
     struct Facts {
         var body = FramedBody.none
-        /// Whether the method is HEAD, so that the answer has no body whatever its fields say.
+        /// Whether the method is HEAD, so the response has no body regardless of its headers.
         var isHead = false
         var isGRPC = false
-        /// Whether it asks for another protocol (RFC 8441), as a request with Upgrade does over HTTP/1.1.
+        /// Whether this is an extended CONNECT (RFC 8441), the equivalent of an HTTP/1.1 Upgrade.
         var asksForProtocol = false
-        /// The key that a backend has to answer for a WebSocket.
+        /// The generated WebSocket key that the backend must accept.
         var key: WebSocketKey?
     }
 
-    /// The positions of the pseudo fields' values in ``pseudoText``.
+    /// The ranges of the pseudo-header values in ``pseudoText``.
     private struct PseudoFields {
         var method: ByteRange?
         var scheme: ByteRange?
@@ -47,7 +47,9 @@ final class RequestSection: FieldSection {
     private var text = GrowingText()
     private var pseudoText = GrowingText(capacity: 256)
     private var pseudo = PseudoFields()
-    /// Cookies may come as several fields, which HTTP/1.1 does not allow (RFC 9113 section 8.2.3).
+    /// The joined cookies.
+    ///
+    /// HTTP/2 may split them over several headers, but HTTP/1.1 may not (RFC 9113 section 8.2.3).
     private var cookies = GrowingText(capacity: 256)
     private var hasLine = false
     private var length: UInt64?
@@ -56,7 +58,9 @@ final class RequestSection: FieldSection {
     private var facts = Facts()
     private let randomWord: () -> UInt64
 
-    /// `randomWord`: Returns random bits that nobody can predict.
+    /// Creates a section.
+    ///
+    /// `randomWord` must return unpredictable bits.
     init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
 
     override func begin(limit: Int) {
@@ -81,7 +85,7 @@ final class RequestSection: FieldSection {
         let isTooLong = self.text.count + self.cookies.count >= self.limit
         switch try KnownField(checking: name, value) {
         case .te:
-            // TE is not forwarded, since it is for one hop: each hop of HTTP/2 takes trailers.
+            // TE is hop-by-hop and is not forwarded. Every HTTP/2 hop supports trailers.
             guard ASCII.equals(value, lowercase: UnsafeRawBufferPointer("trailers")) else { throw .connectionField }
         case .host where self.pseudo.authority != nil:
             guard self.isAuthority(value) else { throw .differingHosts }
@@ -94,7 +98,7 @@ final class RequestSection: FieldSection {
             self.cookies.append(value)
         default:
             if name.equals("content-type") { self.facts.isGRPC = value.isGRPC }
-            // A key of the client's would differ from the one that is made and checked here.
+            // Drop a client-supplied key, which would conflict with the generated one.
             if self.facts.asksForProtocol, name.equals("sec-websocket-key") { return }
             self.text.appendLine(name, value)
         }
@@ -116,7 +120,7 @@ final class RequestSection: FieldSection {
         return ASCII.equalsIgnoringCase(authority.withoutPort(of: scheme), host.withoutPort(of: scheme))
     }
 
-    /// Writes the request line, and the host behind it.
+    /// Writes the request line and Host.
     private func writeLine() throws(SectionFault) {
         self.hasLine = true
         let text = self.pseudoText.bytes
@@ -128,7 +132,7 @@ final class RequestSection: FieldSection {
         }
         guard FieldText.isToken(method) else { throw .malformedMethod }
         guard scheme.equals("https") || scheme.equals("http") else { throw .unknownScheme }
-        // An absolute URI here could name another host than the one that routes look at.
+        // An absolute URI here could name a different host from the one used for routing.
         let isRooted = path.first == UInt8(ascii: "/") || (path.equals("*") && method.equals("OPTIONS"))
         guard isRooted, FieldText.isTarget(path) else { throw .malformedPath }
         self.facts.isHead = method.equals("HEAD")
@@ -146,13 +150,13 @@ final class RequestSection: FieldSection {
 
     private func ask(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer) throws(SectionFault) {
         guard method.equals("CONNECT") else { throw .unknownPseudoField }
-        // A name and perhaps a version; a list would ask for several (RFC 9110 section 7.8).
+        // Allow one name with an optional version. A list would request several protocols (RFC 9110 section 7.8).
         let parts = name.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.allSatisfy({ FieldText.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
             throw .malformedValue
         }
         self.facts.asksForProtocol = true
-        // If the backend stays with HTTP, what the client sends next belongs to no request: so this is the connection's last.
+        // If the backend declines the upgrade, the client's next bytes are not a request, so close afterwards.
         self.text.append("Connection: close, Upgrade\r\n")
         self.text.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
         guard ASCII.equals(name, lowercase: UnsafeRawBufferPointer("websocket")) else { return }

@@ -1,16 +1,16 @@
 import HTTPWire
 
-/// A header section of a backend, which becomes the head of an HTTP/1.1 response.
+/// Translates a backend's header section into an HTTP/1.1 response head.
 final class ResponseSection: FieldSection {
     private var text = GrowingText()
-    /// 100 to 999; 0 until it has arrived.
+    /// The status code, or 0 until it arrives.
     private var status = 0
     private var length: UInt64?
     private var isGRPC = false
-    /// The protocol that was asked for on the stream; a success means that the change is done.
+    /// The upgrade requested on this stream, which a 2xx status accepts.
     private var change: ProtocolChange?
 
-    /// Begins the next section; `change` is the protocol that the stream was asked for.
+    /// Resets the state for the next section.
     func begin(limit: Int, change: ProtocolChange?) {
         self.begin(limit: limit)
         self.text.clear()
@@ -23,7 +23,7 @@ final class ResponseSection: FieldSection {
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(SectionFault) {
         if name.first == UInt8(ascii: ":") {
             guard name.equals(":status") else { throw .unknownPseudoField }
-            // A section whose first field is another one has failed already, so this status is a second one.
+            // A section that starts with a regular header has already failed, so this must be a duplicate.
             guard self.status == 0 else { throw .repeatedPseudoField }
             try self.writeLine(value)
             return
@@ -36,7 +36,7 @@ final class ResponseSection: FieldSection {
             self.length = length
         case _ where self.text.count >= self.limit: break
         default:
-            // Left out, since the client gets the node's own answer to its key.
+            // Dropped, because the proxy computes the accept value for the client's key.
             if self.change != nil, name.equals("sec-websocket-accept") { return }
             if name.equals("content-type") { self.isGRPC = value.isGRPC }
             self.text.appendLine(name, value)
@@ -91,7 +91,7 @@ final class ResponseSection: FieldSection {
             body = .length(length)
             self.text.appendLength(length)
         } else {
-            // Calls of gRPC need their trailers, for which there is no place behind a body of known length.
+            // gRPC needs trailers, which HTTP/1.1 allows only after a chunked body.
             body = .chunked
             self.text.append("Transfer-Encoding: chunked\r\n")
         }

@@ -1,16 +1,16 @@
-/// Why a header or trailer section is malformed (RFC 9113 section 8), or asks for what is not there.
+/// The reason a header or trailer section is malformed (RFC 9113 section 8) or unsupported.
 package enum SectionFault: Error, Equatable, CaseIterable, Sendable {
-    /// The name is no token, or has upper-case letters.
+    /// The name is not a lowercase token.
     case malformedName
-    /// The value has a control character such as CR, LF or NUL, or white space around it.
+    /// The value has a control character such as CR, LF or NUL, or whitespace around it.
     case malformedValue
-    /// A field that begins with a colon and has no meaning here.
+    /// An unknown or unexpected pseudo-header.
     case unknownPseudoField
-    /// A pseudo field that is there twice.
+    /// A duplicate pseudo-header.
     case repeatedPseudoField
-    /// A pseudo field after regular fields.
+    /// A pseudo-header after regular headers.
     case misplacedPseudoField
-    /// A pseudo field that has to be there, or to have a value.
+    /// A required pseudo-header is missing or empty.
     case missingPseudoField
     case malformedMethod
     /// The path is missing, or would mean something else in a request line.
@@ -19,41 +19,43 @@ package enum SectionFault: Error, Equatable, CaseIterable, Sendable {
     case malformedStatus
     /// Neither `http` nor `https`.
     case unknownScheme
-    /// A field that belongs to one connection.
+    /// A hop-by-hop header such as Connection.
     case connectionField
     /// `:authority` and Host name different hosts.
     case differingHosts
-    /// Content-Length is no number, is there twice, or is not what the body has.
+    /// Content-Length is invalid, duplicated, or does not match the body.
     case malformedLength
-    /// A section behind the body that does not end the stream.
+    /// Trailers without END_STREAM.
     case unfinishedTrailers
-    /// A header section where another protocol is spoken.
+    /// A header section inside a tunnel.
     case sectionInTunnel
-    /// CONNECT to another host: this node is no forward proxy.
+    /// A plain CONNECT.
+    ///
+    /// Apus is not a forward proxy.
     case connectUnsupported
 
-    /// The rule that is broken, in words.
+    /// A description for logs.
     package var rule: String {
         switch self {
-        case .malformedName: "a field name is no token in lower case"
-        case .malformedValue: "a control character in a field value, or white space around it"
-        case .unknownPseudoField: "an unknown field that begins with a colon"
-        case .repeatedPseudoField: "two statuses"
-        case .misplacedPseudoField: "the status is behind other fields"
-        case .missingPseudoField: "no status"
+        case .malformedName: "header name is not a lowercase token"
+        case .malformedValue: "header value has a control character or surrounding whitespace"
+        case .unknownPseudoField: "unknown pseudo-header"
+        case .repeatedPseudoField: "duplicate :status"
+        case .misplacedPseudoField: "pseudo-header after regular headers"
+        case .missingPseudoField: "missing :status"
         case .malformedMethod: "the method is not a token"
         case .malformedPath: "the path is malformed"
-        case .malformedStatus: "the status is not 100 to 999, or 101"
+        case .malformedStatus: "invalid :status (must be 100 to 999, except 101)"
         case .unknownScheme: "an unknown scheme"
-        case .connectionField: "a field that belongs to a connection"
-        case .differingHosts: "differing hosts"
-        case .malformedLength: "Content-Length is no number, is there twice, or is not what the body has"
-        case .unfinishedTrailers: "a second header section that does not end the stream"
+        case .connectionField: "connection-specific header"
+        case .differingHosts: ":authority and Host differ"
+        case .malformedLength: "Content-Length is invalid, duplicated, or does not match the body"
+        case .unfinishedTrailers: "trailers without END_STREAM"
         case .sectionInTunnel: "a header section in a tunnel"
-        case .connectUnsupported: "CONNECT"
+        case .connectUnsupported: "CONNECT is not supported"
         }
     }
 
-    /// Whether it is about one field, whose name says more.
+    /// Whether the error concerns one header, whose name is worth logging.
     var isOfOneField: Bool { [.malformedName, .malformedValue, .connectionField].contains(self) }
 }

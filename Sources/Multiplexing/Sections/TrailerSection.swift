@@ -1,11 +1,11 @@
 import HTTPWire
 
-/// A trailer section, which becomes the lines behind a chunked body.
+/// Translates a trailer section into the trailer lines of a chunked body.
 final class TrailerSection: FieldSection {
     private var text = GrowingText()
-    /// The status fields that a client of gRPC needs, which are forwarded alone when the section is too long.
+    /// The gRPC status trailers, which are forwarded alone if the section is too large.
     private var callEnd = GrowingText(capacity: 256)
-    /// The number of fields that have arrived, and the most that are allowed.
+    /// The number of trailers received, and the limit.
     private var (count, most) = (0, 0)
 
     /// Bytes of `grpc-message` that are forwarded when the section is too long.
@@ -28,7 +28,7 @@ final class TrailerSection: FieldSection {
         }
     }
 
-    /// The beginning of a message, without a part of an escape (`%20`) at its end.
+    /// Truncates a message without splitting a percent escape.
     private static func shortened(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard message.count > self.messageMax else { return message }
         let start = message.prefix(self.messageMax)

@@ -1,32 +1,32 @@
 import CNGHTTP2
 
-/// Why a client's connection was ended for making excessive work.
+/// The kind of abuse for which a client's connection was closed.
 package enum ClientAbuse: Equatable, Sendable {
-    /// It gave up request after request, or sent malformed ones.
+    /// Too many reset or malformed requests.
     case requests
-    /// It sent too many useless frames, of this type.
+    /// Too many overhead frames of this type.
     case frames(UInt8)
-    /// Its header section came in too many frames.
+    /// Too many CONTINUATION frames.
     case continuations
-    /// It took its answers a few bytes at a time, with a frame for each.
+    /// Tiny flow control windows that force a frame for every few bytes.
     case windows
-    /// It read nothing of what it had asked for.
+    /// The client did not read its responses.
     case unread
-    /// Its header section stood for far more fields than are allowed.
+    /// A header section that expands far beyond the limit.
     case fields
-    /// It retired connection ID after connection ID.
+    /// Too many retired connection IDs.
     case identifiers
 
-    /// In words, for the log.
+    /// A description for logs.
     package var text: String {
         switch self {
-        case .requests: "it gave up too many requests, or sent too many malformed ones"
-        case .frames(let type): "it sent too many \(Self.name(of: type)) frames"
-        case .continuations: "a header section came in too many frames"
-        case .windows: "it allowed only a few bytes at a time"
-        case .unread: "it did not read its answers"
-        case .fields: "a header section was several times as long as is allowed"
-        case .identifiers: "it used up too many connection IDs"
+        case .requests: "too many reset or malformed requests"
+        case .frames(let type): "too many \(Self.name(of: type)) frames"
+        case .continuations: "header section split into too many CONTINUATION frames"
+        case .windows: "too many tiny flow control windows"
+        case .unread: "client is not reading responses"
+        case .fields: "header section far exceeds the size limit"
+        case .identifiers: "too many connection IDs"
         }
     }
 

@@ -1,22 +1,22 @@
 import HTTPWire
 
-/// Turns the own message, which is written as HTTP/1.1, into frames.
+/// Converts the outbound HTTP/1.1 message to frames.
 extension MessageStream {
-    /// How the first of the written bytes were used.
+    /// The result of writing part of a message.
     package enum Written: Equatable {
-        /// This many were used.
+        /// This many bytes were consumed.
         case used(Int)
-        /// This many belong to the body: the user keeps them until the library asks for them.
+        /// This many bytes are body data, which the delegate buffers until the library asks for it.
         case payload(Int)
         /// No bytes can be used, now or later.
         case nothing
-        /// They are not what this node writes.
+        /// The bytes are not in the proxy's output format.
         case broken
     }
 
-    /// Uses some bytes of the own message, as it is in HTTP/1.1.
+    /// Consumes the next part of the outbound HTTP/1.1 message.
     ///
-    /// To be called again with the bytes that follow, even if there are none, until it returns ``Written/nothing``.
+    /// Call again with the remaining bytes, even if empty, until it returns ``WriteResult/nothing``.
     package func write(_ bytes: UnsafeRawBufferPointer) -> Written {
         guard !self.isOver else { return .nothing }
         switch self.message.next(bytes) {
@@ -44,7 +44,7 @@ extension MessageStream {
         }
         let hasBody = isTunnel || !(self.isToHead || head.status == 204 || head.status == 304)
         guard hasBody, isTunnel || head.framing != .none else {
-            // Such a body could only end with the connection.
+            // This would be a close-delimited body.
             guard !hasBody else { return .broken }
             self.finishResponse(table)
             return .used(head.length)
@@ -74,15 +74,17 @@ extension MessageStream {
         self.callStatus = Int(String(decoding: status, as: UTF8.self))
     }
 
-    /// The own message is complete.
+    /// Marks the outbound message as complete.
     private func endMessage() {
         self.output = .complete
-        // Noted now, since the status is read before the trailers are sent.
+        // Record the status now, because it is read before the trailers are sent.
         if self.isCall { self.trailers?.withUnsafeBytes { self.noteCallStatus(self.table(of: $0)) } }
         self.messageWasWritten()
     }
 
-    /// Trailers as the library takes them; they must outlive the table's use.
+    /// Converts trailers to the library's format.
+    ///
+    /// The bytes must outlive the returned list's use.
     func table(of trailers: UnsafeRawBufferPointer) -> FieldTable {
         let table = self.owner.workspace.table
         table.clear()
@@ -91,7 +93,7 @@ extension MessageStream {
         return table
     }
 
-    /// Ends a call of gRPC whose answer had begun and cannot go on; `trailers` are lines that tell why.
+    /// Ends a gRPC call that failed mid-response, with serialized `trailers` that give the reason.
     package func endCall(_ trailers: String) {
         guard !self.isOver, self.output == .begun else { return }
         self.message.end()
@@ -101,18 +103,20 @@ extension MessageStream {
         self.flush()
     }
 
-    /// Ends the sending direction of a tunnel; the other side may go on.
+    /// Half-closes a tunnel.
+    ///
+    /// The peer may keep sending.
     package func endTunnelOutput() {
         guard !self.isOver, self.output != .complete else { return }
         self.output = .complete
-        // A tunnel may have no trailers, so without a window only a reset can end it.
+        // Tunnels cannot carry trailers, so with a closed window only a reset can end one.
         if self.user?.waitingBytes == 0, !self.hasWindow { self.reset(.cancel) }
         self.flush()
     }
 
-    /// Ends a client's tunnel when the client has all that came through it, whether it has finished itself or not.
+    /// Closes a client's tunnel after flushing its output, even if the client is still sending.
     ///
-    /// `isBroken`: Whether the backend has broken off, which the client is to know (RFC 8441 section 5).
+    /// `isBroken` signals to the client that the backend aborted (RFC 8441 section 5).
     package func endTunnel(isBroken: Bool) {
         self.isLeft = true
         if self.isSent {
@@ -123,7 +127,7 @@ extension MessageStream {
         }
     }
 
-    /// Lets the library ask for what was written of the body, or for its end.
+    /// Tells the library that body data or the end of the body is available.
     package func flush() {
         guard self.isBodyAwaited, !self.isOver else { return }
         guard self.output == .complete || self.user?.waitingBytes ?? 0 > 0 else { return }
@@ -131,22 +135,22 @@ extension MessageStream {
         self.resumeBody()
     }
 
-    /// Leaves the stream, which is reset unless it is over.
+    /// Abandons the stream, resetting it unless it has finished.
     package func leave() {
         if !self.owner.isServer {
             self.reset(.cancel)
         } else if self.input == .refused {
             self.reset(.protocolError)
         } else {
-            // A client that does not read its response is told no error.
+            // If the client merely stopped reading a complete response, cancel instead of reporting an error.
             self.reset(self.output == .complete ? .cancel : .internalError)
         }
     }
 
-    /// Ends the stream with a code, unless it is over.
+    /// Resets the stream unless it has finished.
     ///
-    /// A client still gets what was written before, as far as its windows allow: so it sees a part of an answer, and that it is
-    /// only a part.
+    /// Output already written is still sent as flow control allows, so a client sees the partial response and knows it
+    /// is truncated.
     package func reset(_ code: HTTP2Code) {
         guard !self.isOver else { return }
         self.isOver = true

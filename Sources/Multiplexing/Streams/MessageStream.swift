@@ -1,141 +1,154 @@
 import HTTPWire
 
-/// One stream of a session: a request and its answer, both as text of HTTP/1.1 to the stream's user.
+/// An HTTP/2 or HTTP/3 stream that presents its request and response to a delegate as HTTP/1.1 bytes.
 ///
-/// An abstract base class: each version of HTTP has a subclass, which hands the own message to its library.
+/// This is an abstract base class. Each HTTP version's subclass passes the outbound message to its library.
 package class MessageStream {
-    /// How much of the other side's message was received.
+    /// The progress of the inbound message.
     enum Input {
-        /// The header section is to come, of a response perhaps another one. Can transition to all others.
+        /// Waiting for headers, possibly after an interim response.
+        ///
+        /// Can transition to all others.
         case section
-        /// The body is to come. Can transition to ``complete`` and ``refused``.
+        /// Receiving the body.
+        ///
+        /// Can transition to ``complete`` and ``malformed``.
         case body
         case complete
-        /// It was malformed; what still comes is thrown away.
+        /// The message is malformed, and further input is discarded.
         case refused
     }
 
-    /// How much of the own message was written.
+    /// The progress of the outbound message.
     enum Output {
         /// Nothing but interim responses. Can transition to all others.
         case pending
+        /// The head has been written.
+        ///
         /// Can transition to ``complete``.
         case begun
-        /// Its end was written; it may wait for the other side's window.
+        /// Fully written, but possibly still blocked by flow control.
         case complete
     }
 
     unowned(unsafe) let owner: StreamSession
-    /// Set before anything is done with the stream; nil again when it is over and the user knows.
+    /// Set before the stream is used, and cleared when the `closed` event is delivered.
     package var user: (any MessageStreamUser)?
-    /// Its index in the session's list.
+    /// The stream's index in the session's list.
     var place = 0
-    /// Events that its user is to be told.
+    /// The events not yet delivered to the delegate.
     var news: StreamNews = []
 
-    // The other side's message.
+    // The inbound message.
     var input = Input.section
     private var body = FramedBody.none
-    /// The fault of that message, once its user was told.
+    /// The reason the inbound message was rejected, if it was.
     package private(set) var fault: (rule: SectionFault, field: String?)?
-    /// Bytes of the body that the user keeps and did not use yet.
+    /// The body bytes that the delegate has buffered but not consumed.
     private var unusedBytes = 0
     private var window = BodyWindow()
 
     // The request.
-    /// Whether the method is HEAD, so that the answer has no body whatever its fields say.
+    /// Whether the method is HEAD, so the response has no body regardless of its headers.
     var isToHead = false
     package internal(set) var isCall = false
-    /// Whether the client asks for another protocol, so that it would take any success for the tunnel (RFC 8441).
+    /// Whether this is an extended CONNECT (RFC 8441), for which any 2xx status opens a tunnel.
     package private(set) var asksForProtocol = false
-    /// The key that a backend has to answer for a WebSocket.
+    /// The generated WebSocket key that the backend must accept.
     package private(set) var key: WebSocketKey?
-    /// The protocol that a backend is asked for.
+    /// The upgrade requested from the backend, if any.
     var change: ProtocolChange?
     /// Whether the stream is a tunnel for another protocol.
     package internal(set) var isTunnel = false
 
-    /// Names of fields that came marked as never to be put into a compression table.
+    /// The names of headers received as never-indexed.
     ///
-    /// Whoever forwards them has to mark them too (RFC 7541 section 6.2.3), so fields of the own message that have these names are.
+    /// Intermediaries must preserve that flag (RFC 7541 section 6.2.3), so outbound headers with these names get it
+    /// too.
     package var secretNames: [[UInt8]] = []
 
-    // The own message.
+    // The outbound message.
     var output = Output.pending
     var message = WrittenMessage()
-    /// Lines of the trailer section, which goes out behind the body.
+    /// The serialized trailers to send after the body.
     var trailers: [UInt8]?
-    /// Whether all of it was handed to the library, its end too.
+    /// Whether the whole message, including its end, has been passed to the library.
     package internal(set) var isSent = false
-    /// Whether a tunnel was left by both sides of the exchange, and whether it broke off.
+    /// Whether the exchange is done with the tunnel, and whether it was aborted.
     var (isLeft, isBroken) = (false, false)
-    /// The code that the stream is to be reset with when all was sent that can be; nil for the one that follows from its state.
+    /// The code for the reset that follows the final flush; nil derives it from the stream's state.
     var resetCode: HTTP2Code?
-    /// Whether the library waits to be told that there is more of the body.
+    /// Whether the library is waiting to be resumed with more body data.
     var isBodyAwaited = false
     /// The call's gRPC status; nil while it is not known.
     package internal(set) var callStatus: Int?
-    /// Whether the stream is over, or its reset was written.
+    /// Whether the stream is closed or has been reset.
     package internal(set) var isOver = false
-    /// Whether the library has closed it, and the code that the other side gave; nil while it has not.
+    /// The error code with which the library closed the stream; nil while it is open.
     package internal(set) var closeCode: HTTP2Code?
 
     init(of owner: StreamSession) { self.owner = owner }
 
-    // MARK: What each version of HTTP does in its own way
+    // MARK: Subclass hooks
 
-    /// Sends the head of a request; only at a client's own end.
+    /// Sends a request head.
+    ///
+    /// Client sessions only.
     func writeRequest(_ bytes: UnsafeRawBufferPointer) -> Written { .broken }
 
-    /// Sends the section of an interim response.
+    /// Sends the headers of an interim response.
     func submitInterim(_ table: FieldTable) { preconditionFailure("abstract") }
 
-    /// Sends the section of the final response; the library asks for its body later.
+    /// Sends the headers of the final response.
+    ///
+    /// The library pulls the body later.
     func submitResponse(_ table: FieldTable, hasBody: Bool) { preconditionFailure("abstract") }
 
-    /// The end of the own message was written.
+    /// Called when the outbound message has been fully written.
     func messageWasWritten() {}
 
-    /// Lets the library ask for more of the body.
+    /// Tells the library that more body data is available.
     func resumeBody() { preconditionFailure("abstract") }
 
-    /// Bytes of the other side's body have been used, so that it may send as many more.
+    /// Returns consumed body bytes to the stream's flow control window.
     ///
-    /// The connection's window was enlarged when the bytes came: so a backend that does not keep up holds up its own stream only.
+    /// The connection window is replenished on arrival, so a slow backend stalls only its own stream.
     func consume(_ count: Int) { preconditionFailure("abstract") }
 
-    /// Lets a client send more at once, since its body flows.
+    /// Enlarges the stream's window once the request body is flowing.
     func widenWindow() { preconditionFailure("abstract") }
 
-    /// Resets the stream without waiting for anything; only at a client's own end.
+    /// Resets the stream immediately.
+    ///
+    /// Client sessions only.
     func resetNow(_ code: HTTP2Code) { preconditionFailure("abstract") }
 
-    /// Whether the other side has room for a byte of the body.
+    /// Whether flow control allows sending at least one body byte.
     var hasWindow: Bool { true }
 
-    // MARK: The other side's message
+    // MARK: The inbound message
 
-    /// Whether another section of a response may follow.
+    /// Whether the final header section has yet to arrive.
     var awaitsHead: Bool { self.input == .section }
 
-    /// A field came that is to be kept out of compression tables.
+    /// Records a header received as never-indexed.
     func secretArrived(_ name: UnsafeRawBufferPointer) {
-        // More fields than are allowed make no message.
+        // A message with more headers than the limit is rejected anyway.
         guard self.secretNames.count < self.owner.headLimits.headerFields else { return }
         self.secretNames.append(Array(name))
     }
 
-    /// A client's request begins.
+    /// Handles a client's request head.
     func requestArrived(_ facts: RequestSection.Facts, head: UnsafeRawBufferPointer, endsStream: Bool) {
         self.isToHead = facts.isHead
-        // A client that asks for a tunnel would take the status 200 of a failed gRPC call for success.
+        // An extended CONNECT client would mistake the 200 of a gRPC error for an open tunnel.
         self.isCall = facts.isGRPC && !facts.asksForProtocol
         self.asksForProtocol = facts.asksForProtocol
         self.key = facts.key
         self.begin(head, facts.body, endsStream: endsStream)
     }
 
-    /// A backend's response begins, or an interim response came.
+    /// Handles a backend's interim or final response head.
     func responseArrived(head: UnsafeRawBufferPointer, body: FramedBody, isFinal: Bool, endsStream: Bool) {
         if isFinal {
             self.begin(head, body, endsStream: endsStream)
@@ -148,13 +161,13 @@ package class MessageStream {
     private func begin(_ head: UnsafeRawBufferPointer, _ body: FramedBody, endsStream: Bool) {
         self.user?.keep(head)
         self.body = body
-        // A client's own end has its tunnel once the response grants it.
+        // In a client session, the tunnel starts when the response accepts it.
         if !self.owner.isServer { self.isTunnel = body == .tunnel }
         self.input = endsStream ? .complete : .body
         self.tell(endsStream ? [.text, .complete] : .text)
     }
 
-    /// All fields of a section have come.
+    /// Handles the end of a header or trailer section.
     func sectionEnded(_ section: FieldSection, endsStream: Bool) {
         do throws(FieldSection.Fault) {
             try section.finish(self, endsStream: endsStream)
@@ -163,7 +176,7 @@ package class MessageStream {
         }
     }
 
-    /// The other side has ended the stream behind its body.
+    /// Handles the peer ending the stream after the body.
     func bodyEnded() {
         do throws(SectionFault) {
             try self.messageEnded(trailers: nil)
@@ -172,7 +185,7 @@ package class MessageStream {
         }
     }
 
-    /// A piece of the body came.
+    /// Handles a chunk of body data.
     func dataArrived(_ data: UnsafeRawBufferPointer) {
         guard self.input == .body, let user = self.user else {
             if self.input == .section { self.refuse(FieldSection.Fault(rule: .missingPseudoField, field: nil)) }
@@ -189,9 +202,9 @@ package class MessageStream {
         }
     }
 
-    /// The message has ended; throws when it is not complete.
+    /// Ends the inbound message with optional serialized `trailers`.
     ///
-    /// `trailers`: Their lines; nil for none.
+    /// Throws if it is incomplete.
     func messageEnded(trailers: UnsafeRawBufferPointer?) throws(SectionFault) {
         guard self.input == .body, let user = self.user else {
             if self.input == .section { throw .missingPseudoField }
@@ -202,7 +215,7 @@ package class MessageStream {
         self.tell([.text, .complete])
     }
 
-    /// The message is malformed; the rest of it is ignored.
+    /// Marks the inbound message as malformed and ignores the rest of it.
     func refuse(_ fault: FieldSection.Fault) {
         guard self.input != .refused else { return }
         self.input = .refused
@@ -210,13 +223,13 @@ package class MessageStream {
         self.tell(.fault)
     }
 
-    /// Whether all of the body came that was announced, though perhaps not the stream's end.
+    /// Whether all of Content-Length has arrived, even if the stream has not ended.
     package var isMessageWhole: Bool { self.input == .complete || (self.input == .body && self.body.isWhole) }
 
-    /// Whether the whole message came.
+    /// Whether the inbound message has ended.
     package var isMessageComplete: Bool { self.input == .complete }
 
-    /// The user has used all that it kept, so the other side may send more.
+    /// Reopens the window after the delegate has consumed everything it buffered.
     package func textWasUsed() {
         let count = self.unusedBytes
         self.unusedBytes = 0
@@ -228,19 +241,21 @@ package class MessageStream {
     func tell(_ news: StreamNews) { self.owner.tell(self, news) }
 }
 
-/// The flow-control window of a request's body on one stream (RFC 9113 section 6.9).
+/// The flow control window for a request body (RFC 9113 section 6.9).
 ///
-/// So a stream holds no more than its window while its backend does not keep up.
+/// It bounds how much a stream buffers while its backend is slow.
 struct BodyWindow {
-    /// What every stream begins with (RFC 9113 section 6.9.2).
+    /// The initial window size (RFC 9113 section 6.9.2).
     static let initialSize = 65_535
     /// The window of a body that is being forwarded: 5 MB a second at a round trip of 50 ms.
     static let fullSize = 262_144
 
-    /// Bytes that were forwarded, counted as far as it matters.
+    /// The bytes forwarded, counted until they reach `initialSize`.
     private var used = 0
 
-    /// Counts forwarded bytes; returns whether the body is to have the larger window from now on.
+    /// Counts forwarded bytes.
+    ///
+    /// Returns true once, when the window should be enlarged.
     mutating func use(_ count: Int) -> Bool {
         guard self.used < Self.initialSize else { return false }
         self.used += count

@@ -1,66 +1,72 @@
-/// The user of a stream: it receives the other side's message as text of HTTP/1.1, and keeps the body of the own message.
+/// Receives a stream's inbound message as HTTP/1.1 bytes and buffers its outbound body.
 package protocol MessageStreamUser: AnyObject {
-    /// Bytes of the own body that wait for the other side's window.
+    /// The outbound body bytes waiting for flow control.
     var waitingBytes: Int { get }
 
-    /// Keeps more of the other side's message.
+    /// Buffers more of the inbound message.
     ///
-    /// Called while the session works, so it does nothing else; what is to be done follows with ``streamChanged(_:)``.
+    /// Must not call back into the session. Do any other work in ``streamChanged(_:)``.
     func keep(_ text: UnsafeRawBufferPointer)
 
-    /// Moves the first of the waiting bytes into memory, as many as that holds; called while the session works.
+    /// Fills `target` with the oldest pending outbound bytes.
+    ///
+    /// Must not call back into the session.
     func takeWaiting(into target: UnsafeMutableRawBufferPointer)
 
-    /// Something happened; the session may be used.
+    /// Handles stream events.
+    ///
+    /// May call into the session.
     func streamChanged(_ news: StreamNews)
 }
 
-/// What happened to a stream since its user was last told.
+/// The events on a stream since its delegate was last notified.
 package struct StreamNews: OptionSet, Sendable {
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// More text was kept.
+    /// More inbound bytes were buffered.
     package static let text = Self(rawValue: 1)
-    /// The other side's message is complete.
+    /// The inbound message is complete.
     package static let complete = Self(rawValue: 2)
-    /// The other side's message is malformed; see ``MessageStream/fault``.
+    /// The inbound message is malformed; see ``MessageStream/violation``.
     package static let fault = Self(rawValue: 4)
-    /// Some of the waiting body was sent.
+    /// Some of the pending outbound body was sent.
     package static let room = Self(rawValue: 8)
-    /// The stream is over, and no more events follow.
+    /// The stream is closed.
+    ///
+    /// This is the last event.
     package static let closed = Self(rawValue: 16)
-    /// The other side takes no streams for other protocols, so nothing was sent.
+    /// The peer does not support extended CONNECT, so the request was not sent.
     package static let noTunnels = Self(rawValue: 32)
 }
 
-/// What creates the users of a client's streams.
+/// Creates the delegates for a server session's streams.
 package protocol StreamSessionUser: AnyObject {
-    /// A client's request begins: gives the stream its user.
+    /// Returns the delegate for a new client stream.
     ///
-    /// Called while the session works, so it does nothing else.
+    /// Must not call back into the session.
     func user(for stream: MessageStream) -> any MessageStreamUser
 }
 
-/// Codes of errors (RFC 9113 section 7).
+/// HTTP/2 error codes (RFC 9113 section 7).
 package struct HTTP2Code: Equatable, Sendable {
     package let rawValue: UInt32
 
     package init(_ rawValue: UInt32) { self.rawValue = rawValue }
 
-    /// The end of a connection or a stream without an error.
+    /// A graceful close of a connection or stream.
     package static let noError = Self(0)
-    /// The other side broke a rule.
+    /// The peer violated the protocol.
     package static let protocolError = Self(1)
-    /// Something failed here, or behind it.
+    /// The proxy or a backend failed.
     package static let internalError = Self(2)
-    /// The other side went on with a stream that it had ended.
+    /// The peer sent a frame on a stream that it had ended.
     package static let streamClosed = Self(5)
     /// The request was not processed at all.
     package static let refusedStream = Self(7)
-    /// Nobody needs the stream any more.
+    /// The stream is no longer needed.
     package static let cancel = Self(8)
-    /// The other side makes excessive work.
+    /// The peer is generating excessive load.
     package static let enhanceYourCalm = Self(11)
 }

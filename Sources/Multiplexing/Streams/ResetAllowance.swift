@@ -1,38 +1,38 @@
-/// How many requests a client may give up on before anything of their answers came.
+/// Limits how many requests a client may cancel before their responses start ("rapid reset", CVE-2023-44487).
 ///
-/// Each costs a backend as much as one that is waited for ("rapid reset", CVE-2023-44487). People who type give up most of what
-/// their browser asks for, some ten times a second. A client that does it by the thousand has its requests refused first, which
-/// costs backends nothing, and then loses its connection.
+/// A cancelled request costs a backend as much as a completed one. Search-as-you-type pages legitimately cancel about
+/// ten per second. A client that cancels thousands first has new requests rejected, which costs backends nothing, and
+/// then loses its connection.
 struct ResetAllowance {
-    /// What becomes of a client that gives up.
+    /// The client's status after a reset.
     enum Verdict: Equatable {
         case fine
-        /// Its next requests are refused for a while.
+        /// New requests are rejected for a while.
         case refusing
-        /// It goes on giving up requests, and its connection is to be ended.
+        /// The client keeps resetting streams, so its connection must be closed.
         case abuse
     }
 
-    /// Requests that may be given up in a second, for as long as it likes.
+    /// The sustained number of resets allowed per second.
     static let perSecond = 200
 
     private let most: Int
     private var left: Int
     private var second: UInt64 = 0
 
-    /// Twice as many at once as may be open at a time, so that a closed page costs nobody its connection.
+    /// Allows a burst of twice the stream limit, so that closing a browser tab never costs the connection.
     init(streams: Int) {
         self.most = 2 * max(128, streams)
         self.left = self.most
     }
 
-    /// Whether requests that come now are to be refused.
+    /// Whether new requests are currently rejected.
     mutating func isRefusing(now: UInt64) -> Bool {
         self.refill(now: now)
         return self.left < 0
     }
 
-    /// A request was given up, or refused and sent all the same.
+    /// Counts a cancelled request, or one sent while throttled.
     mutating func gaveUp(now: UInt64) -> Verdict {
         self.refill(now: now)
         self.left -= 1

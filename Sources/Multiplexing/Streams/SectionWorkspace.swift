@@ -1,13 +1,15 @@
-/// Memory that the sessions of one event loop use one after the other.
+/// Header buffers reused by all sessions of one event loop.
 package final class SectionWorkspace {
     let table = FieldTable()
     private let randomWord: () -> UInt64
-    // Each is nil while a session uses it, which is longer than a call only where a section comes in several reads.
+    // Each is nil while borrowed, which outlasts a call only if a section spans several reads.
     private var request: RequestSection?
     private var response: ResponseSection?
     private var trailers: TrailerSection?
 
-    /// `randomWord`: Returns random bits that nobody can predict.
+    /// Creates a pool.
+    ///
+    /// `randomWord` must return unpredictable bits.
     package init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
 
     func takeRequest() -> RequestSection {

@@ -1,35 +1,36 @@
 import HTTPWire
 
-/// One end of a connection that carries many requests at a time: its streams, and the events that their users are to be told.
+/// One end of a multiplexed HTTP connection, with its streams and their pending events.
 ///
-/// An abstract base class: each version of HTTP has a subclass, which reads and writes its frames. Only its own event loop may use it.
+/// This is an abstract base class. Each HTTP version's subclass reads and writes the frames. Confined to one event
+/// loop.
 package class StreamSession {
     package final let isServer: Bool
     final let workspace: SectionWorkspace
-    /// Limits of header and trailer sections, as text.
+    /// The limits for headers and trailers, measured in HTTP/1.1 form.
     final let headLimits: HeadLimits
-    /// Creates the users of a client's streams; nil at a client's own end.
+    /// Creates stream delegates in a server session; nil in a client session.
     package final unowned(unsafe) var user: (any StreamSessionUser)?
 
     /// The streams that are open, or have a request that waits to be sent.
     package final private(set) var streams: [MessageStream] = []
-    /// The streams whose users have events to be told.
+    /// The streams with undelivered events.
     private final var changed: [MessageStream] = []
     private final var isTelling = false
-    /// Streams to be reset when all that was written before has left.
+    /// The streams to reset once their output has been flushed.
     final var resetsDue: [MessageStream] = []
 
     final var resets: ResetAllowance
-    /// Nanoseconds of the monotonic clock when bytes last came.
+    /// The monotonic time of the last input, in nanoseconds.
     final var now: UInt64 = 0
-    /// Whether requests that begin from now on are refused.
+    /// Whether new requests are rejected.
     package final var refusesStreams = false
-    /// The excessive work for which the connection was ended; nil when that is not the reason.
+    /// The abuse for which the connection was closed, if any.
     package final internal(set) var abuse: ClientAbuse?
     /// Whether all further input is ignored.
     final var isBroken = false
 
-    /// `streams`: How many a client may have open at a time.
+    /// Creates a session that allows a client `streams` concurrent streams.
     init(isServer: Bool, headLimits: HeadLimits, streams: Int, workspace: SectionWorkspace) {
         self.isServer = isServer
         self.headLimits = headLimits
@@ -37,12 +38,12 @@ package class StreamSession {
         self.resets = ResetAllowance(streams: streams)
     }
 
-    /// Ends the connection of a client that makes excessive work.
+    /// Closes the connection of an abusive client.
     func end(after abuse: ClientAbuse) { preconditionFailure("abstract") }
 
     // MARK: Events
 
-    /// Tells the users of all streams what happened; they may use the session.
+    /// Delivers pending events to the stream delegates, which may call into the session.
     package final func tellUsers() {
         guard !self.isTelling else { return }
         self.isTelling = true
@@ -60,7 +61,7 @@ package class StreamSession {
         self.isTelling = false
     }
 
-    /// Notes events for a stream's user.
+    /// Queues events for a stream's delegate.
     final func tell(_ stream: MessageStream, _ news: StreamNews) {
         if stream.news.isEmpty { self.changed.append(stream) }
         stream.news.formUnion(news)
@@ -68,7 +69,9 @@ package class StreamSession {
 
     // MARK: Streams
 
-    /// Whether a request that begins now is served; a client that is refused may ask elsewhere, or later.
+    /// Whether to accept a new request.
+    ///
+    /// A rejected one is safe to retry.
     final func admitsRequest() -> Bool {
         let isHasty = self.resets.isRefusing(now: self.now)
         if isHasty, self.resets.gaveUp(now: self.now) == .abuse { self.end(after: .requests) }
@@ -80,7 +83,7 @@ package class StreamSession {
         self.streams.append(stream)
     }
 
-    /// A stream is closed, or was never opened.
+    /// Removes a stream that was closed or never opened.
     final func streamClosed(_ stream: MessageStream, _ code: HTTP2Code) {
         guard stream.closeCode == nil else { return }
         stream.closeCode = code
@@ -94,7 +97,7 @@ package class StreamSession {
         self.tell(stream, .closed)
     }
 
-    /// Counts requests that were malformed, or that their client gave up before any part of the answer was written.
+    /// Counts malformed requests, and those cancelled before their response started, against the reset limit.
     private final func judgeEnd(of stream: MessageStream) {
         guard self.isServer, !self.isBroken else { return }
         guard stream.input == .refused || (!stream.isOver && stream.output == .pending) else {
@@ -104,7 +107,7 @@ package class StreamSession {
         if self.resets.gaveUp(now: self.now) == .abuse { self.end(after: .requests) }
     }
 
-    /// All streams are over, since the connection is.
+    /// Closes all streams after the connection has closed.
     package func connectionEnded() {
         self.isBroken = true
         while let stream = self.streams.last { self.streamClosed(stream, .cancel) }
@@ -112,16 +115,16 @@ package class StreamSession {
         self.tellUsers()
     }
 
-    /// All of a stream's message is written.
+    /// Marks a stream's outbound message as sent.
     ///
-    /// When it was sent, the stream is reset where the client has not ended its own message, or that was malformed. A tunnel goes
-    /// on until it is left.
+    /// If the client's request is unfinished or malformed, the stream is reset after flushing. Tunnels stay open until
+    /// ended.
     final func wasSent(_ stream: MessageStream) {
         stream.isSent = true
         guard self.isServer, stream.input != .complete else { return }
         if !stream.isTunnel || stream.isLeft || stream.input == .refused { self.resetWhenFlushed(stream) }
     }
 
-    /// Resets a stream when all has left that its windows have room for.
+    /// Resets a stream after sending as much output as flow control allows.
     final func resetWhenFlushed(_ stream: MessageStream) { self.resetsDue.append(stream) }
 }

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("A session of HTTP/3, with a real client of QUIC")
+@Suite("HTTP/3 sessions with a real QUIC client")
 struct HTTP3SessionTests {
     private let peer = QUICPeer()
 
-    @Test("a request becomes text of HTTP/1.1, and the answer's text becomes frames")
+    @Test("a request is translated to HTTP/1.1 and its response to frames")
     func exchange() throws {
         let stream = self.peer.ask(FramePeer.request + [("cookie", "a=1"), ("cookie", "b=2")])
         let user = try #require(self.peer.streams.first)
@@ -25,7 +25,7 @@ struct HTTP3SessionTests {
         )
     }
 
-    @Test("a GET whose end comes apart from its head has no body")
+    @Test("a GET whose FIN arrives separately has no body")
     func endApart() {
         let stream = self.peer.open()
         self.peer.send(StreamFrame.section(FramePeer.request), on: stream)
@@ -47,7 +47,7 @@ struct HTTP3SessionTests {
         #expect(user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n") && user.news.contains(.complete))
     }
 
-    @Test("a body comes no faster than it is used")
+    @Test("flow control limits a body to the rate at which it is consumed")
     func window() throws {
         let stream = self.peer.ask(QUICPeer.post + [("content-length", "200000")], isLast: false)
         self.peer.send(
@@ -65,7 +65,7 @@ struct HTTP3SessionTests {
         #expect(user.text.count > 200_000 && user.news.contains(.complete))
     }
 
-    @Test("an answer that comes before the end of its request arrives whole, and ends the request")
+    @Test("an early response arrives complete and stops the request")
     func earlyAnswer() throws {
         let stream = self.peer.ask(QUICPeer.post, isLast: false)
         let user = try #require(self.peer.streams.first)
@@ -77,7 +77,7 @@ struct HTTP3SessionTests {
         )
     }
 
-    @Test("an answer that breaks off is reset, and does not seem whole")
+    @Test("an aborted response is reset and does not look complete")
     func brokenAnswer() throws {
         let stream = self.peer.ask()
         let user = try #require(self.peer.streams.first)
@@ -87,7 +87,7 @@ struct HTTP3SessionTests {
         #expect(self.peer.answers[stream]?.reset == 0x102 && self.peer.answers[stream]?.isComplete == false)
     }
 
-    @Test("what only the strict rules refuse is a fault of that request alone")
+    @Test("a malformed request fails only its own stream")
     func strictRules() {
         self.peer.ask(FramePeer.request + [("host", "b.example")])
         self.peer.ask()
@@ -95,7 +95,7 @@ struct HTTP3SessionTests {
     }
 
     @Test(
-        "a request that its client gives up ends for its user",
+        "a cancelled request closes its stream",
         arguments: [(true, true), (true, false), (false, true)]
     )
     func cancelled(resets: Bool, stops: Bool) {
@@ -104,7 +104,7 @@ struct HTTP3SessionTests {
         #expect(self.peer.streams.map { $0.news.contains(.closed) } == [true])
     }
 
-    @Test("a client has as many streams as are allowed, and a new one for each that has ended")
+    @Test("the stream limit is enforced, and closed streams free a slot")
     func streamLimit() {
         let peer = QUICPeer(streams: 2)
         #expect([peer.ask(), peer.ask(), peer.open()] == [0, 4, -1])
@@ -113,7 +113,7 @@ struct HTTP3SessionTests {
         #expect([peer.open(), peer.open()] == [8, -1])
     }
 
-    @Test("a client that gives up request after request is refused, and then loses its connection")
+    @Test("a rapid reset client is throttled and then disconnected")
     func rapidResets() {
         let start = self.peer.now
         for _ in 0..<2_000 where self.peer.closeCode == nil { self.peer.cancel(self.peer.ask()) }
@@ -123,7 +123,7 @@ struct HTTP3SessionTests {
         )
     }
 
-    @Test("a client that resets stream after stream without a request loses its connection")
+    @Test("resetting many unused streams closes the connection")
     func unusedStreams() {
         for _ in 0..<30 {
             for _ in 0..<50 { self.peer.cancel(self.peer.open(), stops: false) }
@@ -132,9 +132,9 @@ struct HTTP3SessionTests {
         #expect(self.peer.session.abuse == .requests && self.peer.closeCode == 0x107)
     }
 
-    @Test("a few bytes that stand for megabytes of fields end the connection")
+    @Test("a QPACK decompression bomb closes the connection")
     func fieldBomb() {
-        // A table of 4,096 bytes, one field in it, and a section that refers to that again and again.
+        // A table of 4,096 bytes, one header in it, and a section that refers to that again and again.
         let entry =
             StreamFrame.text("x", first: 0x40, bits: 5)
             + StreamFrame.text(String(repeating: "a", count: 4_000), first: 0, bits: 7)
@@ -148,7 +148,7 @@ struct HTTP3SessionTests {
         #expect(self.peer.session.abuse == .fields && self.peer.closeCode == 0x107)
     }
 
-    @Test("a client that takes nothing has one piece of each answer kept for it")
+    @Test("a stalled client has only one chunk buffered per response")
     func closedWindow() throws {
         let peer = QUICPeer(window: 100)
         peer.ask()
@@ -160,7 +160,7 @@ struct HTTP3SessionTests {
         #expect(peer.session.unacknowledged == 16_384 && user.waitingBytes == 1_000_000 - 16_384)
     }
 
-    @Test("at the limit of unacknowledged bytes an answer goes on piece by piece")
+    @Test("at the unacknowledged limit a response proceeds one chunk at a time")
     func unacknowledged() throws {
         let stream = self.peer.ask()
         let user = try #require(self.peer.streams.first)
@@ -194,7 +194,7 @@ struct HTTP3SessionTests {
         #expect(self.peer.streams.count == 1 && self.peer.closeCode == nil)
     }
 
-    @Test("a client that is not welcome gets no stream")
+    @Test("a rejected client gets no stream")
     func unwelcome() {
         let peer = QUICPeer(connects: false)
         peer.isWelcome = false

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("IDs of QUIC, and packets without a connection")
+@Suite("QUIC connection IDs and stateless packets")
 struct QUICPacketTests {
     private let keys = QUICPeer.keys
     private let home = QUICPeer.home
@@ -13,7 +13,7 @@ struct QUICPacketTests {
         return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
     }
 
-    /// What an answer to a datagram has; empty for none.
+    /// The stateless response to a datagram; empty if there is none.
     private func answer(to datagram: [UInt8], _ write: (QUICPacket, UnsafeMutableRawPointer) -> Int) -> [UInt8] {
         let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 1)
         defer { room.deallocate() }
@@ -21,7 +21,7 @@ struct QUICPacketTests {
         return Array(UnsafeRawBufferPointer(start: room, count: count))
     }
 
-    @Test("an ID tells members its home and anybody its slot, and no two are alike")
+    @Test("IDs are unique, expose their slot, and reveal their socket group only to members")
     func ids() {
         let ids = (0..<256).map { self.keys.current.makeID(self.home, slot: $0) }
         #expect(ids.map(\.slot) == Array(0..<256) && Set(ids.map(\.block)).count == 256)
@@ -29,7 +29,7 @@ struct QUICPacketTests {
         #expect(QUICKeys(SymmetricKey(data: [2])).current.home(of: ids[0]) != self.home)
     }
 
-    @Test("homes differ by host, node, address and port")
+    @Test("socket groups differ by host, node, address and port")
     func homes() {
         let others = [
             QUICHome(.host("b"), address: "::", port: 443), QUICHome(.node("a"), address: "::", port: 443),
@@ -38,7 +38,7 @@ struct QUICPacketTests {
         #expect(Set(others + [self.home]).count == 5)
     }
 
-    @Test("IDs, reset tokens and packets between hosts keep their layout, which members of other releases read")
+    @Test("IDs, reset tokens and relayed packets keep their cross-release layout")
     func layout() throws {
         let bytes = self.bytes(hexadecimal: "33af72ef3bdce229e92af74b07165abbb6aa72ef")
         let id = try #require(bytes.withUnsafeBytes { ConnectionID($0) })
@@ -52,7 +52,7 @@ struct QUICPacketTests {
         )
     }
 
-    @Test("a packet between hosts is read with any key of the cluster, and not when a byte was changed")
+    @Test("a relayed packet verifies with any cluster key and fails if modified")
     func relayed() {
         let relayed = RelayedPacket(entrance: (443, 2), congestion: 1, addresses: Array(0..<48), packet: [1, 2, 3])
         let datagram = relayed.datagram(.returned, slot: 7, keys: self.keys)
@@ -66,13 +66,13 @@ struct QUICPacketTests {
         }
     }
 
-    @Test("a reset is shorter than its cause", arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)])
+    @Test("a stateless reset is shorter than the packet that triggered it", arguments: [(21, 0), (22, 21), (44, 43), (1_200, 43)])
     func resets(cause: Int, length: Int) {
         let datagram = [UInt8](repeating: 0x40, count: cause)
         #expect(self.answer(to: datagram) { $0.writeReset(to: $1, key: self.keys.current) }.count == length)
     }
 
-    @Test("only a datagram that could begin a connection is told the versions")
+    @Test("only a full-size datagram triggers version negotiation")
     func versions() {
         let head: [UInt8] = [0xC0, 1, 2, 3, 4, 2, 7, 7, 1, 8]
         let told = self.answer(to: head + repeatElement(0, count: 1_190)) { $0.writeVersions(to: $1) }
@@ -80,7 +80,7 @@ struct QUICPacketTests {
         #expect(self.answer(to: head + repeatElement(0, count: 1_189)) { $0.writeVersions(to: $1) } == [])
     }
 
-    @Test("the token of a Retry packet proves one address for ten seconds, to all members")
+    @Test("a Retry token validates one address for ten seconds on all members")
     func retry() throws {
         let (peer, id) = (QUICPeer(connects: false), self.keys.current.makeID(self.home, slot: 0))
         let retry = self.answer(to: try #require(peer.nextPacket())) { packet, room in

@@ -5,11 +5,11 @@ import HTTPWire
 
 @testable import Multiplexing
 
-/// Frames of HTTP/3 (RFC 9114 section 7), whose sections use no table.
+/// Builds and parses HTTP/3 frames (RFC 9114 section 7), without QPACK tables.
 enum StreamFrame {
     static let (data, headers, settings, goAway) = (0, 1, 4, 7)
 
-    /// A number of variable length (RFC 9000 section 16).
+    /// A variable-length integer (RFC 9000 section 16).
     static func number(_ value: Int) -> [UInt8] {
         let size = value < 1 << 6 ? 0 : value < 1 << 14 ? 1 : value < 1 << 30 ? 2 : 3
         var bytes = (0..<1 << size).reversed().map { UInt8(truncatingIfNeeded: value >> (8 * $0)) }
@@ -26,7 +26,7 @@ enum StreamFrame {
         return self.bytes(self.headers, [0, 0] + lines)
     }
 
-    /// A text behind its length, which begins in the last bits of a byte (RFC 9204 section 4.1).
+    /// A QPACK string literal with a `bits`-bit length prefix (RFC 9204 section 4.1).
     static func text(_ text: String, first: UInt8, bits: Int) -> [UInt8] {
         let most = 1 << bits - 1
         var (bytes, rest) = ([first | UInt8(min(text.utf8.count, most))], text.utf8.count - most)
@@ -37,7 +37,7 @@ enum StreamFrame {
         return bytes + text.utf8
     }
 
-    /// The whole frames among the bytes of a stream.
+    /// The complete frames in a stream's bytes.
     static func all(in bytes: ArraySlice<UInt8>) -> [(type: Int, payload: [UInt8])] {
         var (rest, frames) = (bytes, [(type: Int, payload: [UInt8])]())
         func number() -> Int? {
@@ -53,9 +53,9 @@ enum StreamFrame {
     }
 }
 
-/// A session of HTTP/3 and a real client of QUIC, whose streams carry what a test chooses; both share a virtual clock.
+/// An HTTP/3 session and a real, scripted QUIC client that share a virtual clock.
 final class QUICPeer {
-    /// What came on a stream.
+    /// The data received on one stream.
     struct Answer {
         var bytes: [UInt8] = []
         var isComplete = false
@@ -65,7 +65,7 @@ final class QUICPeer {
             StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.data }.flatMap(\.payload)
         }
 
-        /// Each as lines of `name: value`.
+        /// Each header section as `name: value` lines.
         var sections: [String] {
             StreamFrame.all(in: self.bytes[...]).filter { $0.type == StreamFrame.headers }.map { frame in
                 var text = [CChar](repeating: 0, count: 4_096)
@@ -78,7 +78,7 @@ final class QUICPeer {
 
     static let keys = QUICKeys(SymmetricKey(data: [1]))
     static let home = QUICHome(.host("a"), address: "::", port: 443)
-    /// 127.0.0.1, port 1, in the kernel's format.
+    /// The raw socket address of 127.0.0.1:1.
     static let address: [UInt8] =
         withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
     static let post = [(":method", "POST")] + FramePeer.request.dropFirst()
@@ -97,18 +97,20 @@ final class QUICPeer {
     /// The streams in the order of their requests.
     private(set) var streams: [TestStream] = []
     private(set) var answers: [Int64: Answer] = [:]
-    /// The name that the client has asked for.
+    /// The client's SNI name.
     private(set) var name: String?
     private(set) var control: Int64 = -1
     var now: UInt64 = 1_000_000_000
-    /// What the network makes of each of the client's packets.
+    /// Simulates the network by transforming each client packet.
     var network: ([UInt8]) -> [[UInt8]] = { [$0] }
     /// Whether the client is served when its handshake is done.
     var isWelcome = true
     let room = UnsafeMutableRawPointer.allocate(byteCount: 1_500, alignment: 1)
     private var isBusy = false
 
-    /// `window`: Bytes that the server may send on a stream.
+    /// Creates a peer.
+    ///
+    /// `window` is the client's per-stream receive window.
     init(streams: Int = 100, window: UInt = 1 << 26, connects: Bool = true) {
         let limits = HeadLimits(headerSize: 32_768, headerFields: 100)
         let timeouts: (UInt64, UInt64) = (10_000_000_000, 60_000_000_000)
@@ -139,7 +141,7 @@ final class QUICPeer {
     /// The code that the server has closed the connection with.
     var closeCode: Int? { quic_client_close_code(self.client) < 0 ? nil : Int(quic_client_close_code(self.client)) }
 
-    /// `beginning`: The first bytes of the control stream.
+    /// Connects and sends `beginning` on the control stream.
     func connect(beginning: [UInt8] = [0] + StreamFrame.bytes(StreamFrame.settings, [])) {
         self.exchange()
         self.control = self.open(isRequest: false)
@@ -147,7 +149,9 @@ final class QUICPeer {
         self.exchange()
     }
 
-    /// Below 0 when the server allows no more streams.
+    /// Opens a stream.
+    ///
+    /// Returns a negative ID at the stream limit.
     func open(isRequest: Bool = true) -> Int64 { quic_client_open(self.client, isRequest) }
 
     func send(_ bytes: [UInt8], on stream: Int64, isLast: Bool = false) {
@@ -167,13 +171,13 @@ final class QUICPeer {
         return stream
     }
 
-    /// The client's next packet, which the session does not get.
+    /// Takes the client's next packet without delivering it.
     func nextPacket() -> [UInt8]? {
         let count = quic_client_write(self.client, self.room, self.now)
         return count > 0 ? Array(UnsafeRawBufferPointer(start: self.room, count: count)) : nil
     }
 
-    /// Passes packets both ways, until neither side has had any for longer than acknowledgements are delayed.
+    /// Exchanges packets until both sides have been idle for longer than the ACK delay.
     func exchange() {
         var quietRounds = 0
         while quietRounds < 3 {
@@ -190,7 +194,7 @@ final class QUICPeer {
         }
     }
 
-    /// Gives a datagram to the session, which begins with the first that can begin one.
+    /// Delivers a datagram, opening the session on the first valid Initial packet.
     func receive(_ bytes: [UInt8]) {
         self.isBusy = true
         bytes.withUnsafeBytes { datagram in

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Multiplexing
 
-/// Packets of QUIC and frames of HTTP/3 at random, valid ones and changed ones.
+/// Sends random valid and mutated QUIC packets and HTTP/3 frames.
 @Suite struct QUICTrials {
     private static func requestFrame(_ maker: inout InputMaker) -> [UInt8] {
         switch maker.below(12) {
@@ -40,7 +40,7 @@ import Testing
         return maker.chance(5) ? maker.mutated(frame) : frame
     }
 
-    /// An instruction for the table of QPACK.
+    /// A random QPACK table instruction.
     private static func tableChange(_ maker: inout InputMaker) -> [UInt8] {
         switch maker.below(4) {
         case 0: maker.element([[0x3F, 0xE1, 0x1F], [0x20], [0x3F, 0x21]])
@@ -50,7 +50,7 @@ import Testing
         }
     }
 
-    /// Does one of the things that a client may do with its streams.
+    /// Performs a random client stream action.
     private static func act(_ peer: QUICPeer, _ maker: inout InputMaker, streams: inout [Int64], table: Int64) {
         func send(_ bytes: [UInt8], on stream: Int64, isLast: Bool = false) {
             let pieces = maker.pieces(of: maker.chance(3) ? maker.mutated(bytes) : bytes)
@@ -119,7 +119,7 @@ import Testing
         try await tryInputs(200) { maker in
             let peer = QUICPeer(connects: false)
             var changes = InputMaker(seed: maker.next())
-            // The first one is as it was sent, since a session that cannot read it is given up.
+            // Leave the first packet intact, because a session is dropped if it cannot read it.
             peer.receive(try #require(peer.nextPacket()))
             peer.network = { [$0, changes.mutated($0), changes.bytes(below: 60)].shuffled(using: &changes) }
             peer.connect()
