@@ -1,19 +1,19 @@
-/// A queue in which clients take turns, so that one with much work only delays itself.
+/// A round-robin queue in which a client with a lot of work delays only itself.
 package struct TurnQueue<Client: Hashable, Work> {
-    /// The most entries that one client may have in the queue.
+    /// The maximum number of queued entries per client.
     private let limit: Int
     private var waiting: [Client: [Work]] = [:]
     /// Clients with work, the next one first.
     private var order: [Client] = []
 
-    /// An empty queue.
-    ///
-    /// - Parameter limit: The most entries that one client may have in the queue.
+    /// Creates a queue that holds up to `limit` entries per client.
     package init(limit: Int) {
         self.limit = limit
     }
 
-    /// Adds work of a client; false when the client has too much in the queue.
+    /// Enqueues work.
+    ///
+    /// Returns false if the client has reached its limit.
     package mutating func add(_ work: Work, of client: Client) -> Bool {
         let count = waiting[client]?.count ?? 0
         guard count < limit else { return false }

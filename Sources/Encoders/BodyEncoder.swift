@@ -1,35 +1,37 @@
 package import HTTPWire
 
-/// Compresses one body after another, a piece at a time.
+/// A reusable streaming compressor for response bodies.
 ///
-/// It does no I/O: the caller decides when how much work is done.
+/// It does no I/O, so the caller controls how much work is done and when.
 package protocol BodyEncoder: AnyObject {
     var coding: ContentCoding { get }
-    /// Bytes of memory that it holds.
+    /// The encoder's memory footprint in bytes.
     var heldBytes: Int { get }
 
-    /// Compresses bytes as far as there is room for the result.
+    /// Compresses as much input as fits in `output`.
     ///
     /// - Parameters:
     ///   - input: The next bytes of the body.
-    ///   - purpose: Whether the encoder may keep some of them back.
-    ///   - output: The memory for the result; never empty.
-    /// - Returns: How much was done. Unless that is all, the rest of the input has to be passed again with the same purpose.
+    ///   - mode: Whether the encoder may buffer input.
+    ///   - output: A non-empty output buffer.
+    /// - Returns: The progress. Until it is done, call again with the remaining input and the same mode.
     func encode(
         _ input: UnsafeRawBufferPointer,
         _ purpose: EncodingPurpose,
         into output: UnsafeMutableRawBufferPointer
     ) -> EncodingStep
 
-    /// Begins another body, whether the last one was completed or not; false when that is not possible.
+    /// Resets the encoder for a new body, even in the middle of one.
+    ///
+    /// Returns false on failure.
     func begin() -> Bool
 }
 
-/// Whether an encoder may keep some of the bytes back.
+/// Whether an encoder may buffer its input.
 package enum EncodingPurpose: Sendable {
-    /// It may, since more bytes follow soon.
+    /// Buffering is allowed, because more input follows soon.
     case more
-    /// It may not: the receiver is to get all bytes that were passed so far.
+    /// All input so far must be emitted.
     case flush
     /// The body ends with these bytes.
     case end
@@ -37,9 +39,9 @@ package enum EncodingPurpose: Sendable {
 
 /// The result of one step of an encoder.
 package struct EncodingStep: Equatable, Sendable {
-    /// Bytes of the input that were used.
+    /// The number of input bytes consumed.
     package var read: Int
-    /// Bytes that were written.
+    /// The number of output bytes written.
     package var written: Int
     package var isDone: Bool
 }

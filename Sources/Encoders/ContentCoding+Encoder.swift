@@ -1,15 +1,17 @@
 package import HTTPWire
 
 extension ContentCoding {
-    /// Up to this level ISA-L compresses gzip: zlib needs three times as long for 1 % less.
+    /// The highest gzip level that uses ISA-L.
+    ///
+    /// At these levels zlib takes three times as long for 1 % smaller output.
     private static let quickMax = 2
 
-    /// An encoder for this coding, ready for a body.
+    /// Creates an encoder for this coding.
     ///
     /// - Parameters:
-    ///   - level: 1 to 9: from the quickest to the smallest.
-    ///   - isSmall: Whether it is to hold little memory, for many bodies that go on for long and say little.
-    /// - Returns: Nil without memory.
+    ///   - level: From 1 (fastest) to 9 (smallest).
+    ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
+    /// - Returns: Nil if out of memory.
     package func encoder(level: Int, isSmall: Bool) -> (any BodyEncoder)? {
         switch self {
         case .gzip where level <= Self.quickMax && !isSmall: QuickGzipEncoder()

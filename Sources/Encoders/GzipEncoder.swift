@@ -1,7 +1,7 @@
 import CZlib
 package import HTTPWire
 
-/// Compresses by zlib in the format of gzip.
+/// A gzip encoder based on zlib.
 package final class GzipEncoder: BodyEncoder {
     /// Allocated separately, since zlib's state has a pointer to it.
     private let stream: UnsafeMutablePointer<z_stream>
@@ -10,18 +10,18 @@ package final class GzipEncoder: BodyEncoder {
 
     package var coding: ContentCoding { .gzip }
 
-    /// An encoder that is ready for a body; nil without memory.
+    /// Creates an encoder; nil if out of memory.
     ///
     /// - Parameters:
-    ///   - level: 1 to 9: from the quickest to the smallest.
-    ///   - isSmall: Whether it is to hold little memory, for many bodies that go on for long and say little.
+    ///   - level: From 1 (fastest) to 9 (smallest).
+    ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
     package init?(level: Int, isSmall: Bool = false) {
         // The memory by the formula in zconf.h: (1 << (windowBits + 2)) + (1 << (memLevel + 9)).
         let (windowBits, memoryLevel): (CInt, CInt) = isSmall ? (12, 5) : (15, 8)
         self.heldBytes = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
         self.stream = .allocate(capacity: 1)
         self.stream.initialize(to: z_stream())
-        // Adding 16 to the window's bits selects the format of gzip.
+        // Adding 16 to windowBits selects the gzip format.
         let result = deflateInit2_(
             self.stream,
             CInt(level),

@@ -1,7 +1,9 @@
 import CISAL
 package import HTTPWire
 
-/// Compresses by ISA-L in the format of gzip: as small as zlib at its quickest level, in a third of the time.
+/// A gzip encoder based on ISA-L.
+///
+/// It matches the ratio of zlib's fastest level in a third of the time.
 package final class QuickGzipEncoder: BodyEncoder {
     private let stream: UnsafeMutablePointer<isal_zstream>
     private let memory: UnsafeMutablePointer<UInt8>
@@ -10,7 +12,6 @@ package final class QuickGzipEncoder: BodyEncoder {
 
     package var coding: ContentCoding { .gzip }
 
-    /// An encoder that is ready for a body.
     package init() {
         self.stream = .allocate(capacity: 1)
         self.memory = .allocate(capacity: cisal_level_memory)
@@ -28,7 +29,7 @@ package final class QuickGzipEncoder: BodyEncoder {
 
     package func begin() -> Bool {
         isal_deflate_reset(self.stream)
-        // The library has set it to "no header" when it wrote the last body's.
+        // ISA-L changes this flag to "no header" after writing a gzip header.
         self.stream.pointee.gzip_flag = UInt16(IGZIP_GZIP)
         return true
     }

@@ -8,15 +8,15 @@ package final class ZstdEncoder: BodyEncoder {
 
     package var coding: ContentCoding { .zstd }
 
-    /// An encoder that is ready for a body; nil without memory.
+    /// Creates an encoder; nil if out of memory.
     ///
     /// - Parameters:
-    ///   - level: 1 to 9: from the quickest to the smallest.
-    ///   - isSmall: Whether it is to hold little memory, for many bodies that go on for long and say little.
+    ///   - level: From 1 (fastest) to 9 (smallest).
+    ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
     package init?(level: Int, isSmall: Bool = false) {
         guard let context = ZSTD_createCCtx() else { return nil }
         ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, CInt(level))
-        // With its default window and tables it would need megabytes for each answer.
+        // The default window and tables would take megabytes per response.
         ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, isSmall ? 12 : 16)
         if isSmall || level > 2 {
             ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, isSmall ? 12 : 16)

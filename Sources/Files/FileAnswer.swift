@@ -1,22 +1,24 @@
 import Base
 import HTTPWire
 
-/// What a folder has for a request.
+/// The response to a static file request.
 package enum FileAnswer {
-    /// All of an answer; `head`: Status line and fields without the empty line.
+    /// A complete response in memory.
+    ///
+    /// `head` excludes the final empty line.
     case small(status: Int, head: [UInt8], body: [UInt8])
-    /// An answer whose body is a part of a file.
+    /// A response whose body is streamed from a range of a file.
     case large(status: Int, head: [UInt8], OpenFile, Range<Int>)
-    /// A folder that was asked for without the slash at its path's end.
+    /// A directory was requested without a trailing slash.
     case folder
 }
 
 struct FileHead {
     private let facts: FileFacts
     private let type: [UInt8]
-    /// Nil for a file as it is.
+    /// The coding of a precompressed file; nil for the original.
     private let coding: ContentCoding?
-    /// Whether other clients may get another coding.
+    /// Whether the response depends on Accept-Encoding.
     private let isChosen: Bool
 
     init(_ facts: FileFacts, type: [UInt8], coding: ContentCoding?, isChosen: Bool) {
@@ -36,7 +38,7 @@ struct FileHead {
         }
     }
 
-    /// Status line and fields without the empty line.
+    /// The status line and headers, without the final empty line.
     func text(for verdict: FileConditions.Verdict) -> [UInt8] {
         let status = Self.status(of: verdict)
         var head: [UInt8] = []

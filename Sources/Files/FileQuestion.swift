@@ -1,21 +1,23 @@
 import HTTPWire
 
-/// What a request wants of a folder, in a form that outlives its bytes.
+/// A static file request, copied so that it can outlive the request buffer.
 package struct FileQuestion: Sendable {
-    /// As routes compare it, after the route's rewrite.
+    /// The normalized path, after the route's rewrite.
     package let path: [UInt8]
-    /// Whether the client wants the answer's head alone.
+    /// Whether the method is HEAD.
     package let isHead: Bool
-    /// Whether the body may yet be changed on its way, so that no file is read at once.
+    /// Whether the body may be transformed later, so that even small files must be streamed.
     package let isStreamed: Bool
-    /// The value of Accept-Encoding; empty without.
+    /// The Accept-Encoding value; empty if absent.
     package let codings: [UInt8]
-    /// Nil for most requests.
+    /// The conditional and range headers, if any.
     let conditions: FileConditions?
-    /// Whether it wants all of a file, as everybody else who asks for it.
+    /// Whether this is an unconditional request for the whole, untransformed file.
     package var isPlain: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
 
-    /// A request's question; `field`: Gives the value of a header field by its name in lower case, empty without one.
+    /// Creates a request.
+    ///
+    /// `header` returns the value for a lowercase header name, or an empty array.
     package init(path: [UInt8], isHead: Bool, isStreamed: Bool = false, field: (StaticString) -> [UInt8]) {
         self.path = path
         self.isHead = isHead
@@ -25,7 +27,7 @@ package struct FileQuestion: Sendable {
     }
 }
 
-/// The conditions of a request (RFC 9110 section 13), and the part of the file that it wants (section 14).
+/// A request's preconditions (RFC 9110 section 13) and byte range (section 14).
 struct FileConditions {
     private let match: [UInt8]
     private let noneMatch: [UInt8]
@@ -50,13 +52,13 @@ struct FileConditions {
         case part(Range<Int>)
         /// The client's copy is current.
         case notModified
-        /// The file is not the one that the client means.
+        /// If-Match or If-Unmodified-Since does not hold.
         case failed
-        /// The file has no such part.
+        /// The requested range lies outside the file.
         case outside
     }
 
-    /// Compares a file with the conditions, in the order of RFC 9110 section 13.2.2.
+    /// Evaluates the preconditions in the order of RFC 9110 section 13.2.2.
     func verdict(on file: FileFacts) -> Verdict {
         if !self.match.isEmpty {
             guard Self.names(self.match, file.tag, isWeak: false) else { return .failed }
@@ -71,14 +73,14 @@ struct FileConditions {
         return self.isForRange(file) ? Self.part(self.range, of: file.size) : .whole
     }
 
-    /// Whether the client wants a part of just this file.
+    /// Whether Range is present and If-Range, if any, matches the file.
     private func isForRange(_ file: FileFacts) -> Bool {
         guard !self.range.isEmpty else { return false }
         guard !self.rangeCondition.isEmpty else { return true }
         return self.rangeCondition == file.tag || HTTPDate.seconds(self.rangeCondition) == file.modified
     }
 
-    /// Whether a list of entity tags has one; `isWeak`: Whether weak tags count.
+    /// Whether a list of ETags matches `etag`.
     private static func names(_ list: [UInt8], _ tag: [UInt8], isWeak: Bool) -> Bool {
         list.split(separator: UInt8(ascii: ",")).contains { member in
             var member = member.drop(while: self.isSpace)
@@ -90,7 +92,9 @@ struct FileConditions {
 
     private static func isSpace(_ byte: UInt8) -> Bool { byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") }
 
-    /// The part that `Range` names; the whole file where it is not understood or names several parts, as a server may do.
+    /// Parses Range.
+    ///
+    /// Invalid and multipart ranges select the whole file, as the RFC allows.
     private static func part(_ range: [UInt8], of size: Int) -> Verdict {
         let text = String(decoding: range, as: UTF8.self).lowercased()
         guard text.hasPrefix("bytes=") else { return .whole }
@@ -121,12 +125,12 @@ extension Int {
     }
 }
 
-/// What answers say of a file.
+/// The file metadata used in response headers.
 struct FileFacts {
     let size: Int
-    /// Seconds since 1970.
+    /// The modification time in Unix seconds.
     let modified: Int
-    /// Made of both as nginx does it, so that all nodes and the server before them have the same.
+    /// The ETag in nginx's format, so that it is the same on all nodes and after a migration from nginx.
     let tag: [UInt8]
 
     init(size: Int, modified: Int) {

@@ -1,25 +1,27 @@
 import CLinux
 import Glibc
 
-/// Why a file cannot be sent.
+/// The reason a static file cannot be served.
 package enum FileFault: Error, Equatable {
-    /// There is none by this name that may be sent.
+    /// No servable file exists at this path.
     case missing
-    /// The disk would have to be asked, and the caller cannot wait.
+    /// The operation needs disk I/O and the caller must not block.
     case wouldWait
-    /// The service may not read it.
+    /// Permission denied.
     case forbidden
-    /// So many files are being sent that no further one may be opened.
+    /// The limit on open files has been reached.
     case tooManyOpen
-    /// The system's error.
+    /// Another system error, with its errno.
     case failed(CInt)
 }
 
-/// An open folder, in which files are looked for.
+/// An open directory that confines file lookups.
 struct Folder: ~Copyable {
     private let descriptor: CInt
 
-    /// Opens a folder, anew for each request: many sites are changed by a link that then leads to another folder.
+    /// Opens the directory.
+    ///
+    /// This is done per request, because many sites deploy by switching a symlink.
     init(_ path: String, mayWait: Bool) throws(FileFault) {
         self.descriptor = try Self.open(
             Array(path.utf8),
@@ -32,7 +34,7 @@ struct Folder: ~Copyable {
 
     deinit { close(self.descriptor) }
 
-    /// Opens what is at a path below the folder.
+    /// Opens a path beneath the directory.
     func open(_ path: [UInt8], _ flags: CInt, mayWait: Bool) throws(FileFault) -> CInt {
         try Self.open(path, in: self.descriptor, flags, resolve: CLINUX_BENEATH, mayWait: mayWait)
     }
@@ -66,9 +68,9 @@ struct Folder: ~Copyable {
             case EINTR: continue
             // Kernels before 5.12 do not know the flag.
             case EAGAIN where !mayWait, EINVAL where !mayWait: throw .wouldWait
-            // Somebody renames folders at this moment.
+            // A concurrent rename interfered; retry.
             case EAGAIN: continue
-            // The last two: links that lead out of the folder or in circles.
+            // EXDEV and ELOOP mean symlinks that escape the directory or form a loop.
             case ENOENT, ENOTDIR, ENAMETOOLONG, ENXIO, ENODEV, EISDIR, EXDEV, ELOOP: throw .missing
             case EACCES, EPERM: throw .forbidden
             case EMFILE, ENFILE: throw .tooManyOpen

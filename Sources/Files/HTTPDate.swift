@@ -1,18 +1,18 @@
 import CLinux
 import Glibc
 
-/// Dates in requests.
+/// Parses dates in request headers.
 enum HTTPDate {
-    /// The forms that they have and had (RFC 9110 section 5.6.7).
+    /// The current and obsolete date formats (RFC 9110 section 5.6.7).
     private static let forms = ["%a, %d %b %Y %H:%M:%S GMT", "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"]
 
-    /// Seconds from 1970 to a date; nil for any other text.
+    /// Parses a date to Unix seconds; nil if invalid.
     static func seconds(_ text: [UInt8]) -> Int? {
         guard !text.isEmpty, !text.contains(0) else { return nil }
         let text = String(decoding: text, as: UTF8.self)
         return self.forms.lazy.compactMap { form -> Int? in
             var parts = tm()
-            // What is left behind the date makes it another text.
+            // Reject trailing characters.
             let isWhole = text.withCString { clinux_read_time($0, form, &parts).map { $0.pointee == 0 } }
             return isWhole == true ? timegm(&parts) : nil
         }.first

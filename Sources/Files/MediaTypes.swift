@@ -1,6 +1,6 @@
-/// Which media type a file has, by the extension of its name.
+/// Maps file extensions to media types.
 struct MediaTypes {
-    /// Extensions in lower case, by their types.
+    /// Space-separated lowercase extensions, by media type.
     private static let usual: [String: String] = [
         "application/atom+xml": "atom",
         "application/epub+zip": "epub",
@@ -83,13 +83,13 @@ struct MediaTypes {
 
     private let types: [[UInt8]: [UInt8]]
 
-    /// The usual types, and further ones by extensions in lower case.
+    /// Combines the default types with additional ones, keyed by lowercase extension.
     init(and further: [String: String]) {
         let all = Self.usualByExtension.merging(further) { $1 }
         self.types = Dictionary(uniqueKeysWithValues: all.map { (Array($0.key.utf8), Array($0.value.utf8)) })
     }
 
-    /// What browsers save instead of showing it.
+    /// The fallback type, which browsers download instead of displaying.
     private static let unknown = Array("application/octet-stream".utf8)
 
     func type(of path: [UInt8]) -> [UInt8] {

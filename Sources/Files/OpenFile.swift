@@ -5,29 +5,29 @@ import Synchronization
 /// A file that was opened to be sent; its descriptor is closed with the last reference.
 package final class OpenFile: Sendable {
     package let descriptor: CInt
-    /// Bytes that it had when it was opened.
+    /// The size in bytes when the file was opened.
     package let size: Int
-    /// When it was changed last, in seconds since 1970.
+    /// The modification time in Unix seconds.
     package let modified: Int
 
     private static let openCount = Atomic<Int>(0)
-    /// The most files that may be open: other descriptors are for connections.
+    /// The limit on open files, which reserves the remaining descriptors for connections.
     private static let openMax: Int = {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 128 }
         return max(16, Int(clamping: limit.rlim_max) / 8)
     }()
 
-    /// Opens a regular file; nil for anything else, such as a folder, a device or a pipe.
+    /// Opens a regular file; nil for a directory, device or pipe.
     ///
     /// - Parameters:
-    ///   - path: Relative to the folder, and never outside of it, whatever links there are.
-    ///   - folder: The folder.
-    ///   - mayWait: Whether the disk may be asked.
-    /// - Throws: Why there is no such file, or it may not be opened.
+    ///   - path: A relative path, which cannot escape the directory even through symlinks.
+    ///   - directory: The root directory.
+    ///   - mayBlock: Whether blocking disk I/O is allowed.
+    /// - Throws: If the file is missing or cannot be opened.
     init?(_ path: [UInt8], below folder: borrowing Folder, mayWait: Bool) throws(FileFault) {
         guard Self.openCount.load(ordering: .relaxed) < Self.openMax else { throw .tooManyOpen }
-        // Without O_NONBLOCK, opening a pipe would wait for somebody who writes to it.
+        // Without O_NONBLOCK, opening a FIFO would block until it has a writer.
         let flags = O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK
         self.descriptor = try folder.open(path, flags, mayWait: mayWait)
         var status = stat()
@@ -45,18 +45,17 @@ package final class OpenFile: Sendable {
         Self.openCount.subtract(1, ordering: .relaxed)
     }
 
-    /// What became of reading a part of a file.
     package enum Reading: Equatable {
         case bytes(Int)
-        /// The disk would have to be asked.
+        /// The data is not in the page cache.
         case wouldWait
-        /// The file has become shorter, or cannot be read.
+        /// The file was truncated or cannot be read.
         case failed
     }
 
-    /// Reads a part of the file, as much as `memory` has room for.
+    /// Fills `memory` from `offset`.
     ///
-    /// `mayWait`: Whether the disk may be asked.
+    /// `mayBlock` allows blocking disk I/O.
     package func read(from offset: Int, into memory: UnsafeMutableRawBufferPointer, mayWait: Bool) -> Reading {
         var filled = 0
         while filled < memory.count {
@@ -80,14 +79,16 @@ package final class OpenFile: Sendable {
         return .bytes(filled)
     }
 
-    /// Whether a part of the file is in memory; where its last byte is, the kernel has read what is before it, too.
+    /// Whether the file is cached up to `end`.
+    ///
+    /// Only the last byte is checked, since the kernel has read the earlier ones too.
     package func isInMemory(upTo end: Int) -> Bool {
         withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) {
             self.read(from: end - 1, into: $0, mayWait: false) != .wouldWait
         }
     }
 
-    /// Waits until a part of the file is in memory, without copying it.
+    /// Blocks until a range is in the page cache, without copying it.
     package func bringToMemory(from offset: Int, count: Int) {
         let nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC)
         guard nowhere >= 0 else { return }

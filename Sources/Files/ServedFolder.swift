@@ -1,14 +1,14 @@
 package import ApusConfiguration
 import HTTPWire
 
-/// A folder whose files are sent to clients.
+/// Serves static files from a directory.
 ///
-/// What it reads, it reads from the disk each time, so that a changed file is seen by the next request.
+/// Nothing is cached, so the next request sees any change to a file.
 package final class ServedFolder: Sendable {
-    /// One of the places in which a file is looked for.
+    /// One path pattern to try, like an entry of nginx's `try_files`.
     private struct Place {
         let beginning: [UInt8]
-        /// What follows the request's path; nil where that is no part of the place.
+        /// The text after the request path; nil if the pattern does not include the request path.
         let ending: [UInt8]?
 
         init(_ text: String) {
@@ -17,16 +17,18 @@ package final class ServedFolder: Sendable {
             self.ending = parts.count > 1 ? Array(parts[1].utf8) : nil
         }
 
-        /// The place for a request's path.
+        /// Expands the pattern for a request path.
         func path(for path: [UInt8]) -> [UInt8] {
             guard let ending = self.ending else { return self.beginning }
-            // A path that ends in a slash, and a place that begins with one.
+            // Avoid a double slash between the path and the suffix.
             let isDouble = path.last == ServedFolder.slash && ending.first == ServedFolder.slash
             return self.beginning + path + (isDouble ? ending.dropFirst() : ending[...])
         }
     }
 
-    /// Bytes that are read at once; a longer file is sent as its client takes it.
+    /// The largest body that is read at once.
+    ///
+    /// Larger ones are streamed at the client's pace.
     private static let smallMax = 16_384
     private static let slash = UInt8(ascii: "/")
     private static let wellKnown = Array(".well-known".utf8)
@@ -38,7 +40,6 @@ package final class ServedFolder: Sendable {
     private let showsHidden: Bool
     private let types: MediaTypes
 
-    /// The folder of a configuration.
     package init(_ files: Route.Files) {
         self.path = files.folder
         self.places = files.places.map { Place($0) }
@@ -48,9 +49,9 @@ package final class ServedFolder: Sendable {
         self.types = MediaTypes(and: files.types)
     }
 
-    /// Looks for the file that a request asks for.
+    /// Looks up the requested file.
     ///
-    /// `mayWait`: Whether the disk may be asked; without that the answer may be ``FileFault/wouldWait``.
+    /// Unless `mayBlock` is set, this may throw ``FileFault/wouldBlock``.
     package func answer(_ question: FileQuestion, mayWait: Bool) throws(FileFault) -> FileAnswer {
         guard self.showsHidden || !Self.isHidden(question.path), !question.path.contains(0) else { throw .missing }
         let folder = try Folder(self.path, mayWait: mayWait)
@@ -67,14 +68,14 @@ package final class ServedFolder: Sendable {
                 guard let found = try self.find(path + name, question, below: folder, mayWait: mayWait) else {
                     continue
                 }
-                // Without the slash, a browser would look for what the page links to beside the folder.
+                // Without the trailing slash, browsers would resolve relative links against the parent directory.
                 return place.ending == nil || question.path.last == Self.slash ? found : .folder
             }
         }
         throw .missing
     }
 
-    /// The answer with a file; nil where there is none at the path.
+    /// The response for the file at `path`; nil if there is none.
     private func find(
         _ path: [UInt8],
         _ question: FileQuestion,
@@ -143,7 +144,7 @@ package final class ServedFolder: Sendable {
         switch reading {
         case .bytes: return bytes
         case .wouldWait: throw .wouldWait
-        // Somebody replaces the file's content at this moment.
+        // The file is being overwritten concurrently.
         case .failed: throw .failed(0)
         }
     }

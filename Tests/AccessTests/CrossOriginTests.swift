@@ -2,9 +2,9 @@ import Testing
 
 @testable import Access
 
-@Suite("Other origins")
+@Suite("CORS")
 struct CrossOriginTests {
-    @Test("a pattern covers names of its own, and nobody else's")
+    @Test("a wildcard matches only its own subdomains or ports")
     func patterns() {
         let all = OriginPattern("https://*.example.com")
         for origin in ["https://a.example.com", "https://a.b.example.com"] { #expect(all.covers(Array(origin.utf8))) }
@@ -20,7 +20,7 @@ struct CrossOriginTests {
 
     private func text(_ lines: [CrossOriginRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
 
-    @Test("an answer names the origin that asked")
+    @Test("a response echoes an allowed origin")
     func answers() {
         let rules = CrossOriginRules(
             origins: [OriginPattern("https://a.example")],
@@ -39,7 +39,7 @@ struct CrossOriginTests {
         #expect(self.text(open.answer(to: nil)) == ["Access-Control-Allow-Origin: *"])
     }
 
-    @Test("a browser that asks first is told what is allowed")
+    @Test("a preflight response lists what is allowed")
     func preflights() {
         let vary = "Vary: Origin, Access-Control-Request-Method, Access-Control-Request-Headers"
         let rules = CrossOriginRules(

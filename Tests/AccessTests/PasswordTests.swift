@@ -19,7 +19,7 @@ struct PasswordTests {
         "{SSHA}LhKrkM9Fy+zlstjdD7Kv2s6QvhBzYWx0",
     ]
 
-    @Test("hashes of other programs are known", arguments: hashes)
+    @Test("hashes from other tools are supported", arguments: hashes)
     func known(text: String) throws {
         let hash = try #require(PasswordHash(text))
         #expect(hash.matches(Array("correct horse".utf8)))
@@ -28,20 +28,20 @@ struct PasswordTests {
         #expect(!hash.matches(Array("correct horse\0".utf8)))
     }
 
-    @Test("what is no whole hash is refused", arguments: hashes + ["correct horse", "secret", "", "$9$x$y"])
+    @Test("truncated or invalid hashes are rejected", arguments: hashes + ["correct horse", "secret", "", "$9$x$y"])
     func partial(text: String) {
         #expect(PasswordHash(String(text.dropLast())) == nil)
         #expect(PasswordHash("$apr1$toolongsalt$gFDYHvUaiRQiGKKkWOmns.") == nil)
     }
 
-    @Test("a plain password is taken where it says that it is one")
+    @Test("a plaintext password needs the {PLAIN} prefix")
     func plain() throws {
         let hash = try #require(PasswordHash("{PLAIN}secret"))
         #expect(hash.matches(Array("secret".utf8)))
         #expect(!hash.matches(Array("secre".utf8)))
     }
 
-    @Test("a new hash is bcrypt's and whole")
+    @Test("new hashes are valid bcrypt")
     func new() throws {
         let random = Array(UInt8(0)..<16)
         let hash = try #require(PasswordHash.make(Array("geheim".utf8), cost: 4, random: random))
@@ -50,7 +50,7 @@ struct PasswordTests {
         #expect(PasswordHash.make([], cost: 3, random: random) == nil)
     }
 
-    @Test("a file is read as htpasswd writes it and people change it")
+    @Test("generated and hand-edited htpasswd files are parsed")
     func file() throws {
         let text = """
             \u{FEFF}# the team\r
@@ -69,14 +69,14 @@ struct PasswordTests {
         #expect(PasswordBook().check(Credentials(user: "", password: [])) == .unknownUser)
     }
 
-    @Test("a bad line is named, and its secret is not", arguments: ["carol", ":x", "carol:hunter2"])
+    @Test("an error gives the line number but not the secret", arguments: ["carol", ":x", "carol:hunter2"])
     func badLine(line: String) {
         let error = #expect(throws: PasswordBook.Fault.self) { try PasswordBook(file: Array("# x\n\(line)\n".utf8)) }
         #expect(error?.line == 2)
         #expect(error?.text.contains("hunter2") == false)
     }
 
-    @Test("credentials are read from the field")
+    @Test("credentials are parsed from Authorization")
     func credentials() {
         let alice = Credentials(user: "alice", password: Array("a:b".utf8))
         #expect(Credentials(authorization: Array("Basic YWxpY2U6YTpi".utf8)) == alice)

@@ -1,4 +1,4 @@
-/// Keys and tokens that another program has made (the package `cryptography` for Python).
+/// Keys and JWTs generated with Python's `cryptography` package.
 enum TokenSamples {
     /// The public keys, and a secret one that must not be used.
     static let keys = #"""
@@ -19,7 +19,8 @@ enum TokenSamples {
         ]}
         """#
 
-    /// A token for each algorithm: of alice, for `api` and `web`, valid from 1000 s after 1970 to the year 2100.
+    /// One token per algorithm, for subject alice and audiences `api` and `web`, valid from Unix time 1000 to the year
+    /// 2100.
     static let tokens: [(algorithm: String, text: String)] = [
         (
             "RS256",

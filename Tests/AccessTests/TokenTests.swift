@@ -4,7 +4,7 @@ import Testing
 
 @testable import Access
 
-@Suite("Tokens")
+@Suite("JWT verification")
 struct TokenTests {
     private static let now = 1_800_000_000
     private let keys: KeySet
@@ -22,12 +22,12 @@ struct TokenTests {
         }
     }
 
-    @Test("each algorithm is checked, and a changed byte is seen", arguments: TokenSamples.tokens.map(\.algorithm))
+    @Test("every algorithm verifies and detects tampering", arguments: TokenSamples.tokens.map(\.algorithm))
     func algorithms(name: String) throws {
         let text = try #require(TokenSamples.tokens.first { $0.algorithm == name }?.text)
         #expect(self.fault(text) == nil)
         var bytes = Array(text.utf8)
-        // Not the last one, which has bits that mean nothing.
+        // Avoid the last character, which has unused bits.
         let place = bytes.count - 10
         bytes[place] = bytes[place] == UInt8(ascii: "A") ? UInt8(ascii: "B") : UInt8(ascii: "A")
         #expect(self.fault(String(decoding: bytes, as: UTF8.self)) == .signature)
@@ -37,7 +37,7 @@ struct TokenTests {
         #expect(self.fault("\(parts[0]).\(claims).\(parts[2])") == .signature)
     }
 
-    @Test("claims must be as the rules say")
+    @Test("claims must satisfy the rules")
     func rules() {
         let text = TokenSamples.tokens[0].text
         #expect(self.fault(text, TokenRules(issuers: ["https://login.example.com"], audiences: ["x", "web"])) == nil)
@@ -49,7 +49,7 @@ struct TokenTests {
         #expect(self.fault(text, TokenRules(leeway: 1), now: 999) == nil)
     }
 
-    @Test("a token that is not signed, or by a secret that everybody has, is refused")
+    @Test("unsigned and HMAC-signed tokens are rejected")
     func unsigned() {
         let claims = Base64Text.encode(#"{"sub":"root"}"#)
         func token(_ head: String) -> String { "\(Base64Text.encode(head)).\(claims)." }
@@ -61,7 +61,7 @@ struct TokenTests {
         for text in ["", "..", "a.b", "a.b.c.d", "\(claims)"] { #expect(self.fault(text) == .malformed, "\(text)") }
     }
 
-    @Test("claims become fields")
+    @Test("claims become headers")
     func claims() throws {
         let text = Array(TokenSamples.tokens[0].text.utf8)
         let token = try SignedToken(text, keys: self.keys, rules: TokenRules(), now: Self.now)
@@ -73,7 +73,7 @@ struct TokenTests {
         #expect(TokenValue.text("a\r\nb: c").fieldText == "a  b: c")
     }
 
-    @Test("a set without a usable key is refused, each with its reason")
+    @Test("a key set without a usable key is rejected")
     func badSets() {
         for document in ["", "[]", "{}", #"{"keys": []}"#, #"{"keys": [{"kty": "oct", "k": "c2VjcmV0"}]}"#] {
             #expect(throws: KeySet.Fault.self, "\(document)") { try KeySet(document: Array(document.utf8)) }
@@ -99,7 +99,7 @@ struct TokenTests {
     }
 }
 
-/// Text as tokens have it.
+/// The base64url encoding used in JWTs.
 private enum Base64Text {
     static func encode(_ text: String) -> String {
         Base64.text(of: Array(text.utf8), as: .url)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Access
 
-@Suite("Turns")
+@Suite("Fair queue")
 struct TurnQueueTests {
-    @Test("a client with much work waits for nobody but itself, and others not for it")
+    @Test("a busy client does not delay others")
     func turns() {
         var queue = TurnQueue<String, Int>(limit: 3)
         #expect((1...4).map { queue.add($0, of: "a") } == [true, true, true, false])

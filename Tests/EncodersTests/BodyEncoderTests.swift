@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Compressing bodies")
 struct BodyEncoderTests {
-    /// Words in a fixed disorder: text that compresses as pages do.
+    /// Deterministic pseudo-random words that compress like a web page.
     static func text(_ count: Int) -> [UInt8] {
         var (bytes, seed): ([UInt8], UInt32) = ([], 7)
         while bytes.count < count {
@@ -17,7 +17,7 @@ struct BodyEncoderTests {
         return Array(bytes.prefix(count))
     }
 
-    /// Hands in bytes until all is done, with little room for each step.
+    /// Encodes all input using a small output buffer.
     private func encode(
         _ bytes: [UInt8],
         _ purpose: EncodingPurpose,
@@ -37,7 +37,7 @@ struct BodyEncoderTests {
         }
     }
 
-    /// What a client makes of the bytes, and whether it has seen the end.
+    /// Decodes as a client would, and reports whether the stream ended.
     private func decode(_ bytes: [UInt8], _ coding: ContentCoding) -> (bytes: [UInt8], isWhole: Bool) {
         var output = [UInt8](repeating: 0, count: 1 << 20)
         let (count, isWhole) = bytes.withUnsafeBytes { input in
@@ -69,11 +69,11 @@ struct BodyEncoderTests {
         return (target.pos, left == 0)
     }
 
-    @Test("clients read what was written, body after body", arguments: ContentCoding.allCases, [1, 6, 9])
+    @Test("successive bodies decode correctly", arguments: ContentCoding.allCases, [1, 6, 9])
     func whole(coding: ContentCoding, level: Int) throws {
         let encoder = try #require(coding.encoder(level: level, isSmall: level == 6))
         #expect(encoder.coding == coding && encoder.heldBytes < (level == 6 ? 100_000 : 1_200_000))
-        // `last`: The bytes that are handed in together with the end.
+        // `last` is the number of bytes passed together with `.end`.
         for (size, last) in [
             (0, 0), (1, 0), (5_000, 0), (5_000, 5_000), (300_000, 0), (300_000, 90_000), (300_000, 300_000),
         ] {
@@ -91,7 +91,7 @@ struct BodyEncoderTests {
     }
 
     @Test(
-        "what was flushed can be read before the end, and a body that broke off leaves nothing behind",
+        "flushed data decodes before the end, and an aborted body leaves no state",
         arguments: ContentCoding.allCases
     )
     func flushed(coding: ContentCoding) throws {

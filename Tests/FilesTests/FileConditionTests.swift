@@ -2,10 +2,9 @@ import Testing
 
 @testable import Files
 
-/// Conditions and ranges of requests for files.
-@Suite("Conditions on files")
+@Suite("Conditional and range requests")
 struct FileConditionTests {
-    /// Changed on Sun, 06 Nov 1994 08:49:37 GMT.
+    /// A file last modified on Sun, 06 Nov 1994 08:49:37 GMT.
     private let file = FileFacts(size: 10, modified: 784_111_777)
 
     private func verdict(_ fields: KeyValuePairs<String, String>) -> FileConditions.Verdict? {
@@ -13,7 +12,7 @@ struct FileConditionTests {
         return FileConditions { Array((fields["\($0)"] ?? "").utf8) }?.verdict(on: file)
     }
 
-    @Test("the tag is that of nginx, which browsers may know already")
+    @Test("the ETag matches nginx's, which browsers may have cached")
     func tag() {
         #expect(String(decoding: file.tag, as: UTF8.self) == "\"2ebc98a1-a\"")
     }
@@ -33,7 +32,7 @@ struct FileConditionTests {
         #expect(self.verdict(["range": range]) == verdict)
     }
 
-    @Test("copies that are current are not sent again")
+    @Test("a current cached copy yields 304")
     func copies() {
         let tag = String(decoding: file.tag, as: UTF8.self)
         #expect(verdict([:]) == nil)
@@ -49,11 +48,11 @@ struct FileConditionTests {
         }
         #expect(verdict(["if-modified-since": "Sun, 06 Nov 1994 08:49:36 GMT"]) == .whole)
         #expect(verdict(["if-modified-since": "yesterday"]) == .whole)
-        // The tag says it better than the date.
+        // The ETag takes precedence over the date.
         #expect(verdict(["if-none-match": "\"x\"", "if-modified-since": "Mon, 07 Nov 1994 08:49:37 GMT"]) == .whole)
     }
 
-    @Test("a request for another version fails")
+    @Test("a failed precondition yields 412")
     func versions() {
         let tag = String(decoding: file.tag, as: UTF8.self)
         #expect(verdict(["if-match": tag]) == .whole)
@@ -61,7 +60,7 @@ struct FileConditionTests {
         #expect(verdict(["if-unmodified-since": "Sun, 06 Nov 1994 08:49:36 GMT"]) == .failed)
     }
 
-    @Test("a download goes on only with the same file")
+    @Test("If-Range resumes a download only if the file is unchanged")
     func downloads() {
         let tag = String(decoding: file.tag, as: UTF8.self)
         #expect(verdict(["range": "bytes=2-", "if-range": tag]) == .part(2..<10))

@@ -4,11 +4,10 @@ import Testing
 @testable import ApusConfiguration
 @testable import Files
 
-/// setfsuid(2): whose rights this thread has with files.
+/// setfsuid(2): sets the user for this thread's file permission checks.
 @_silgen_name("setfsuid") private func setFileUser(_ user: uid_t) -> CInt
 
-/// Which file a request gets.
-@Suite("Served folders")
+@Suite("Static file lookup")
 struct ServedFolderTests {
     private let site = Site([
         "index.html": "home", "a.txt": "a", "docs/index.html": "docs", "empty/.keep": "", "b c/ü.txt": "names",
@@ -16,7 +15,7 @@ struct ServedFolderTests {
     ])
 
     @Test(
-        "a file, a folder's page, or nothing",
+        "a path resolves to a file, an index page or nothing",
         arguments: [
             ("/a.txt", "200 a"), ("/", "200 home"), ("/docs/", "200 docs"), ("/docs", "folder"), ("/empty/", "missing"),
             ("/empty", "missing"), ("/a.txt/", "missing"), ("/a.txt/b", "missing"), ("/none", "missing"),
@@ -28,7 +27,7 @@ struct ServedFolderTests {
         #expect(site.get(path) == answer)
     }
 
-    @Test("names that begin with a dot are hidden, but for .well-known")
+    @Test("dotfiles are hidden, except for .well-known")
     func hidden() {
         #expect(site.get("/.env") == "missing")
         #expect(site.get("/.git/config") == "missing")
@@ -36,7 +35,7 @@ struct ServedFolderTests {
         #expect(site.get("/.env") { $0.showsHidden = true } == "200 secret")
     }
 
-    @Test("links lead anywhere within the folder, and never out of it")
+    @Test("symlinks are followed inside the directory but never out of it")
     func links() {
         let outside = Site(["secret.txt": "secret"])
         for (name, target) in [
@@ -51,19 +50,19 @@ struct ServedFolderTests {
         for path in ["/outer/secret.txt", "/outer.txt", "/up/etc/passwd", "/passwd", "/circle"] {
             #expect(site.get(path) == "missing", "\(path)")
         }
-        // The folder itself may be a link: sites are changed by it.
+        // The directory itself may be a symlink, as used for deployments.
         symlink(outside.path, "\(site.path)/current")
         #expect(site.get("/secret.txt") { $0.folder = "\(site.path)/current" } == "200 secret")
     }
 
-    @Test("pipes, devices and sockets are no files, and hold nobody up")
+    @Test("pipes, devices and sockets are not served and do not block")
     func special() {
         mkfifo("\(site.path)/pipe", 0o644)
         #expect(site.get("/pipe") == "missing")
         #expect(site.get("/null") { $0.folder = "/dev" } == "missing")
     }
 
-    @Test("the first of several places is served")
+    @Test("the first existing candidate is served")
     func places() {
         let tries = { (files: inout Route.Files) in files.places = ["${path}", "${path}.html", "/docs/", "/a.txt"] }
         #expect(site.get("/a.txt", with: tries) == "200 a")
@@ -77,13 +76,13 @@ struct ServedFolderTests {
     func forbidden() {
         chmod(site.path, 0o755)
         chmod("\(site.path)/a.txt", 0)
-        // Root may read all, so that this thread is another user for a moment.
+        // Root can read everything, so switch this thread's user temporarily.
         _ = setFileUser(65_534)
         defer { _ = setFileUser(getuid()) }
         #expect(site.get("/a.txt") == "forbidden")
     }
 
-    @Test("compressed siblings go to clients that take them")
+    @Test("precompressed files are served to clients that accept them")
     func siblings() {
         site.write("a.txt.gz", "gzip")
         site.write("docs/index.html.zst", "zstd")
@@ -100,7 +99,7 @@ struct ServedFolderTests {
         #expect(site.field("Vary", of: "/a.txt") == nil)
     }
 
-    @Test("types follow the last extension, in any case")
+    @Test("the media type follows the last extension, ignoring case")
     func types() {
         for (name, type) in [
             ("x.CSS", "text/css"), ("x.tar.gz", "application/gzip"), ("x", "application/octet-stream"),
@@ -111,7 +110,7 @@ struct ServedFolderTests {
         }
     }
 
-    @Test("a long file is left to be sent later, unless only the head is wanted")
+    @Test("a large file is streamed, except for HEAD")
     func long() {
         site.write("long.txt", String(repeating: "x", count: 20_000))
         #expect(site.get("/long.txt") == "200 0..<20000 of 20000")
@@ -121,16 +120,15 @@ struct ServedFolderTests {
     }
 }
 
-/// What is said of folders before they are served.
-@Suite("Checked folders")
+@Suite("Static directory validation")
 struct CheckedFolderTests {
-    @Test("a folder that is missing, or is none, is named")
+    @Test("a missing or non-directory path is reported")
     func problems() {
         let site = Site(["a.txt": "a"])
         #expect(ServedFolder.problems(of: site.path) == [])
         #expect(ServedFolder.problems(of: "\(site.path)/a.txt").map(\.isWarning) == [true])
         #expect(
-            ServedFolder.problems(of: "\(site.path)/none").first?.message.hasSuffix("make it, or mend the path") == true
+            ServedFolder.problems(of: "\(site.path)/none").first?.message.hasSuffix("create it, or correct the path") == true
         )
     }
 }

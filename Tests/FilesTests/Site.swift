@@ -4,7 +4,7 @@ import HTTPWire
 @testable import ApusConfiguration
 @testable import Files
 
-/// A folder with files that a test has written, and what is served of it.
+/// A temporary directory of static files, with helpers to request them.
 final class Site {
     let path: String
 
@@ -32,7 +32,7 @@ final class Site {
         rmdir(path)
     }
 
-    /// Writes a file, with the folders above it.
+    /// Writes a file, creating its parent directories.
     func write(_ name: String, _ text: String) {
         var folder = self.path
         for part in name.split(separator: "/").dropLast() {
@@ -44,7 +44,7 @@ final class Site {
         close(descriptor)
     }
 
-    /// What a request for a path gets, in short: its status and body, or why there is nothing.
+    /// Requests a path and returns its status and body, or the error.
     func get(
         _ path: String,
         _ fields: [String: String] = [:],
@@ -59,7 +59,7 @@ final class Site {
         }
     }
 
-    /// The value of a field in the answer's head; nil for none.
+    /// The value of a response header, if present.
     func field(
         _ name: String,
         of path: String,

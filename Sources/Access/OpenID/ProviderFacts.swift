@@ -2,11 +2,13 @@ package import ApusConfiguration
 import Base
 import Cryptography
 
-/// Why somebody is not signed in, for the log; it has no secret.
+/// The reason an OIDC login failed.
+///
+/// It contains no secrets and is safe to log.
 package enum SignInFault: Error, Sendable, Equatable {
-    /// The provider, or what it has sent, says no.
+    /// The provider denied the login, or its token is invalid.
     case refused(String)
-    /// The provider is away, or its answer makes no sense.
+    /// The provider is unreachable or sent a malformed response.
     case unavailable(String)
 
     package var text: String {
@@ -15,13 +17,15 @@ package enum SignInFault: Error, Sendable, Equatable {
         }
     }
 
-    /// A code of an error as RFC 6749 has them; anything else may be anybody's text.
+    /// Returns `text` if it looks like an RFC 6749 error code.
+    ///
+    /// Anything else is untrusted and is replaced.
     package static func code(_ text: String) -> String {
         text.utf8.count <= 40 && text.utf8.allSatisfy { (97...122).contains($0) || $0 == 95 } ? text : "an error"
     }
 }
 
-/// What a provider says of itself (OpenID Connect Discovery 1.0), and the messages to it.
+/// A provider's discovery document (OpenID Connect Discovery 1.0), and builders for requests to it.
 package struct ProviderFacts: Sendable, Equatable {
     package typealias Pairs = [(name: String, value: String)]
 
@@ -32,7 +36,7 @@ package struct ProviderFacts: Sendable, Equatable {
     package let userInfo: String?
     package let revocation: String?
     private let endSession: String?
-    /// Whether it names itself in each answer that a browser brings (RFC 9207).
+    /// Whether authorization responses include `iss` (RFC 9207).
     private let namesItself: Bool
     private var takesSecretInBody: Bool
 
@@ -42,13 +46,13 @@ package struct ProviderFacts: Sendable, Equatable {
 
     package init(document: [UInt8], for client: Route.OpenID.Client) throws(SignInFault) {
         guard let facts = TokenValue.object(document), let issuer = facts["issuer"]?.text else {
-            throw .unavailable("the provider's description is no JSON with an issuer")
+            throw .unavailable("the discovery document is not a JSON object with an issuer")
         }
         guard issuer.utf8.elementsEqual(client.issuer.utf8) else {
-            throw .unavailable("the provider calls itself \(PlainText.of(issuer, bytesMax: 200)); write that as issuer")
+            throw .unavailable("issuer mismatch: set issuer to the provider's \(PlainText.of(issuer, bytesMax: 200))")
         }
         func url(_ name: String) -> String? {
-            // Only an issuer on this host may be without TLS.
+            // Only a local issuer may use plain HTTP.
             let schemes = client.issuer.hasPrefix("http://") ? ["https://", "http://"] : ["https://"]
             guard let text = facts[name]?.text, schemes.contains(where: text.hasPrefix),
                 text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F && $0 != UInt8(ascii: "#") })
@@ -58,10 +62,10 @@ package struct ProviderFacts: Sendable, Equatable {
         guard let authorization = url("authorization_endpoint"), let token = url("token_endpoint"),
             let keys = url("jwks_uri")
         else {
-            throw .unavailable("the provider names no URLs of https for authorization, tokens and keys")
+            throw .unavailable("the discovery document lacks an HTTPS authorization, token or JWKS endpoint")
         }
         if let methods = facts["code_challenge_methods_supported"]?.texts, !methods.contains("S256") {
-            throw .unavailable("the provider has no PKCE with S256")
+            throw .unavailable("the provider does not support PKCE with S256")
         }
         (self.client, self.authorization, self.token, self.keys) = (client, authorization, token, keys)
         (userInfo, revocation, endSession) = (
@@ -71,9 +75,9 @@ package struct ProviderFacts: Sendable, Equatable {
         takesSecretInBody = facts["token_endpoint_auth_methods_supported"]?.texts.contains("client_secret_post") == true
     }
 
-    // MARK: By the browser
+    // MARK: Front channel
 
-    /// Where a person signs in.
+    /// The authorization URL to which the user is redirected.
     package func signInURL(_ attempt: SignInAttempt, state: String, callback: String) -> String {
         let challenge = Base64.text(of: SHA256.hash(Array(attempt.verifier.utf8)), as: .url)
         return Self.url(
@@ -86,10 +90,10 @@ package struct ProviderFacts: Sendable, Equatable {
         )
     }
 
-    /// Whether the parameter `iss` of an answer is as it must be; nil for none.
+    /// Validates the optional `iss` parameter of an authorization response.
     package func isSender(_ issuer: String?) -> Bool { issuer.map { $0 == client.issuer } ?? !namesItself }
 
-    /// Where a person signs out; nil for a provider without such a place.
+    /// The provider's logout URL; nil if it has no end session endpoint.
     package func signOutURL(idToken: String) -> String? {
         let pairs = [
             ("client_id", client.id), ("id_token_hint", idToken), ("post_logout_redirect_uri", client.signedOut ?? ""),
@@ -97,14 +101,14 @@ package struct ProviderFacts: Sendable, Equatable {
         return endSession.map { Self.url($0, pairs.filter { !$0.1.isEmpty }) }
     }
 
-    // MARK: By the node
+    // MARK: Back channel
 
-    /// Fields and body of a POST by which the client proves who it is.
+    /// The headers and body of a POST with client authentication.
     package func request(_ pairs: Pairs) -> (fields: Pairs, body: [UInt8]) {
         var (fields, pairs): (Pairs, Pairs) = (
             [("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json")], pairs
         )
-        // Providers disagree on whether the secret in the field is escaped, so the body comes first.
+        // Providers disagree on escaping the secret in Basic auth, so prefer the body.
         if let secret = client.secret, !takesSecretInBody {
             let login = "\(Self.escaped(client.id)):\(Self.escaped(secret))"
             fields.append(("Authorization", "Basic \(Base64.text(of: Array(login.utf8)))"))
@@ -114,7 +118,7 @@ package struct ProviderFacts: Sendable, Equatable {
         return (fields, Array(Self.form(pairs).utf8))
     }
 
-    /// The same for a provider that has refused the client; nil where there is no other way to send the secret.
+    /// A fallback for when the provider rejects the secret in the body; nil if there is no alternative.
     package var withSecretInField: Self? {
         guard takesSecretInBody, client.secret != nil else { return nil }
         var other = self

@@ -3,18 +3,24 @@ import Base
 package import Cryptography
 package import Statistics
 
-/// Encrypts what browsers keep of a sign-in, so that every node with the cluster's key can read it, for one host and one client alone.
+/// Encrypts the OIDC state stored in browsers.
+///
+/// Any node with the cluster key can decrypt it, but only for the same host and client.
 package struct SignInSeal: Sendable {
-    /// Random bytes before each text, from which its key is made: no key is used twice.
+    /// The size of the random salt from which each message's key is derived, so that no key is used twice.
     private static let saltSize = 16
 
-    /// Tells the sessions of one client from those of others; the same on all nodes.
+    /// Distinguishes this OIDC client's sessions from others.
+    ///
+    /// Equal on all nodes.
     package let mark: String
-    /// The first one seals.
+    /// One key deriver per secret.
+    ///
+    /// The first is used for sealing.
     private let codes: [HMACSHA256]
 
     package init(secrets: [SymmetricKey], client: Route.OpenID.Client) {
-        // A route with short sessions must not take the cookies of one with long sessions.
+        // Include the lifetime, so that a route with short sessions rejects cookies issued for long ones.
         let parts = [client.issuer, client.id, "\(client.lifetime.components.seconds)"] + client.scopes.sorted()
         let purpose = Array(parts.joined(separator: "\n").utf8)
         mark = Base64.text(of: Array(SHA256.hash(purpose).prefix(6)), as: .url)
@@ -23,7 +29,9 @@ package struct SignInSeal: Sendable {
         }
     }
 
-    /// A text for cookies and URLs; `context`: What has to be the same when it is opened.
+    /// Encrypts a value for use in cookies and URLs.
+    ///
+    /// Opening it requires the same `context`.
     package func seal(_ value: some Packable, context: String, using random: inout some RandomNumberGenerator)
         -> [UInt8]
     {
@@ -39,7 +47,7 @@ package struct SignInSeal: Sendable {
         return Base64.encode(salt + (sealed ?? []), as: .url)
     }
 
-    /// Nil for a text that was changed, or sealed with another key or context.
+    /// Decrypts a value; nil if it was tampered with or sealed with another key or context.
     package func open<Value: Packable>(_ type: Value.Type, _ text: [UInt8], context: String) -> Value? {
         guard let bytes = Base64.decode(text, as: .url) else { return nil }
         for code in codes {
@@ -67,15 +75,17 @@ extension RandomNumberGenerator {
     }
 }
 
-/// A sign-in that has begun; sealed, it is the parameter `state`, so that any node can go on with it.
+/// A login in progress.
+///
+/// It is sealed into the `state` parameter so that any node can complete it.
 package struct SignInAttempt: Packable, Sendable, Equatable {
-    /// Milliseconds that a person has to sign in.
+    /// The time allowed to complete a login, in milliseconds.
     package static let lifetime: UInt64 = 1_800_000
 
     private var secret: [UInt8] = []
-    /// Milliseconds since 1970.
+    /// The start time in Unix milliseconds.
     package private(set) var began: UInt64 = 0
-    /// Path and query of the page that was wanted.
+    /// The originally requested path and query.
     package var target = ""
 
     package init() {}
@@ -88,11 +98,11 @@ package struct SignInAttempt: Packable, Sendable, Equatable {
         HMACSHA256(key: SymmetricKey(data: secret)).code(of: Array(purpose.utf8))
     }
 
-    /// The secret of PKCE (RFC 7636).
+    /// The PKCE code verifier (RFC 7636).
     package var verifier: String { Base64.text(of: derived("verifier"), as: .url) }
     package var nonce: String { SignInSession(self, end: 0).nonce }
 
-    /// That of the session that it leads to.
+    /// The ID of the resulting session.
     package var id: (high: UInt64, low: UInt64) {
         let bytes = derived("session")
         return (bytes[..<8].reduce(0) { $0 << 8 | UInt64($1) }, bytes[8..<16].reduce(0) { $0 << 8 | UInt64($1) })

@@ -3,21 +3,21 @@ import Base
 import Cryptography
 package import Statistics
 
-/// What a provider has given for a code or a refresh token.
+/// The tokens issued for an authorization code or refresh token.
 package struct IssuedTokens: Sendable, Equatable {
     package let id: String?
     package let access: String?
     let refresh: String?
-    /// Seconds for which they are good; nil where that is not said.
+    /// The `expires_in` value in seconds, if present.
     let lifetime: Double?
 
-    /// Reads an answer of the provider's token endpoint.
+    /// Parses a token endpoint response.
     package init(status: Int, body: [UInt8]) throws(SignInFault) {
         let answer = TokenValue.object(body)
         guard status == 200, let answer, answer["error"] == nil else {
             let code = answer?["error"]?.text.map(SignInFault.code)
-            let text = "the provider answered \(status)" + (code.map { ": \($0)" } ?? "")
-            // Dex says `invalid_request` of a token that has ended. A wrong secret of this client is no person's fault.
+            let text = "the provider returned status \(status)" + (code.map { ": \($0)" } ?? "")
+            // Dex reports an expired token as `invalid_request`. A wrong client secret is not a user error.
             let isOfPerson = [
                 "invalid_grant", "invalid_request", "access_denied", "token_inactive", "interaction_required",
             ].contains(code)
@@ -34,15 +34,15 @@ package struct IssuedTokens: Sendable, Equatable {
         }
     }
 
-    /// Checks the ID token as OpenID Connect Core 1.0 says in section 3.1.3.7.
+    /// Validates the ID token (OpenID Connect Core 1.0, section 3.1.3.7).
     ///
     /// - Parameters:
-    ///   - keys: The provider's.
-    ///   - client: Whom it must be for.
-    ///   - session: The session that it begins or refreshes.
-    ///   - now: Seconds since 1970.
-    /// - Returns: What it says.
-    /// - Throws: Why it is refused.
+    ///   - keys: The provider's signing keys.
+    ///   - client: The expected audience.
+    ///   - session: The session being started or refreshed.
+    ///   - now: The Unix time in seconds.
+    /// - Returns: The token's claims.
+    /// - Throws: The reason the token is rejected.
     package func identity(keys: KeySet, client: Route.OpenID.Client, for session: SignInSession, now: Int)
         throws(SignInFault)
         -> Claims
@@ -53,42 +53,48 @@ package struct IssuedTokens: Sendable, Equatable {
             let rules = TokenRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
             claims = try SignedToken(Array(id.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
-            // A provider may sign with a key before all its servers show that key.
+            // A provider may sign with a new key before all its servers publish it.
             throw error == .unknownKey ? .unavailable(error.text) : .refused(error.text)
         }
         guard claims["exp"]?.number != nil, claims["sub"]?.text?.isEmpty == false, let issued = claims["iat"]?.number
         else {
-            throw .refused("the token lacks its subject or its times")
+            throw .refused("the ID token lacks a sub, exp or iat claim")
         }
         guard issued <= Double(now + 60) else { throw .refused(TokenFault.notYetValid.text) }
         guard claims["azp"].map({ $0.text == client.id }) ?? (claims["aud"]?.texts.count == 1) else {
             throw .refused("the token was issued to another client")
         }
-        // After a refresh it may lack the nonce (section 12.2).
+        // A refreshed ID token may omit the nonce (section 12.2).
         let nonce = claims["nonce"]?.text ?? ""
         guard nonce == session.nonce || nonce.isEmpty && session.revision > 0 else {
-            throw .refused("the token is of another sign-in")
+            throw .refused("the ID token's nonce does not match this login")
         }
         return claims
     }
 }
 
-/// A person who has signed in; times are milliseconds since 1970.
+/// A logged-in user's session.
+///
+/// Times are Unix milliseconds.
 package struct SignInSession: Packable, Sendable {
-    /// Bytes of a cookie's value: browsers keep 4,096 with its name.
+    /// The maximum cookie value size.
+    ///
+    /// Browsers allow 4,096 bytes including the name.
     package static let cookieSizeMax = 3_800
-    /// Bytes of a session that the cluster keeps.
+    /// The maximum size of a session stored in the cluster.
     package static let sizeMax = 256 << 10
-    /// Claims that are about the token, and not about the person.
+    /// The claims that describe the token rather than the user.
     private static let tokenClaims = ["aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ"]
 
     package private(set) var id: (high: UInt64, low: UInt64) = (0, 0)
-    /// Grows with each refresh.
+    /// Incremented on each refresh.
     package private(set) var revision: UInt32 = 0
     package private(set) var end: UInt64 = 0
-    /// From then on a request begins a refresh, and from the second time on it waits for that.
+    /// After `due`, a request triggers a refresh.
+    ///
+    /// After `late`, it also waits for the result.
     package private(set) var refreshTimes: (due: UInt64, late: UInt64) = (.max, .max)
-    /// JSON; empty in a cookie that only refers to what the cluster keeps.
+    /// The claims as JSON; empty in a cookie that only references a session stored in the cluster.
     package private(set) var claims: [UInt8] = []
     package private(set) var refreshToken = ""
     package private(set) var idToken = ""
@@ -98,15 +104,17 @@ package struct SignInSession: Packable, Sendable {
     /// A session without tokens yet.
     package init(_ attempt: SignInAttempt, end: UInt64) { (id, self.end) = (attempt.id, end) }
 
-    /// The parameter `nonce` of the sign-in that began it.
+    /// The `nonce` of the login that created the session.
     package var nonce: String { Base64.text(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
 
-    /// Takes what a provider has given; `claims`: Nil where it has said nothing new.
+    /// Updates the session with new tokens.
+    ///
+    /// Nil `claims` keeps the existing ones.
     package mutating func take(_ tokens: IssuedTokens, claims new: Claims?, now: UInt64) throws(SignInFault) {
         let expiry = new?["exp"]?.number.map { $0 - Double(now / 1_000) }
         if var new {
             if let former = Claims(json: claims), former["sub"] != new["sub"] {
-                throw .refused("the token is of another person")
+                throw .refused("the token's subject does not match the session")
             }
             for name in Self.tokenClaims { new.values[name] = nil }
             claims = new.json
@@ -119,7 +127,8 @@ package struct SignInSession: Packable, Sendable {
         if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
     }
 
-    /// What may stand for it in a cookie, the larger first: all but the ID token, which only a sign-out needs, and a mere reference.
+    /// The candidate cookie contents, largest first: the session without the ID token (needed only for logout), then
+    /// just a reference.
     package var forms: [Self] {
         var (shorter, reference) = (self, self)
         shorter.idToken = ""

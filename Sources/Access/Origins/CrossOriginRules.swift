@@ -1,15 +1,17 @@
-/// What pages of other origins may do, in the fields that tell browsers (CORS, by the Fetch standard).
+/// A CORS policy (Fetch standard) and the response headers that express it.
 package struct CrossOriginRules: Sendable, Equatable {
-    /// A field of an answer.
+    /// A response header.
     package typealias Line = (name: String, value: String)
 
-    /// The fields that tell browsers; those of backends are removed where the node sends its own.
+    /// The CORS response headers.
+    ///
+    /// They are stripped from backend responses when the proxy handles CORS.
     package static let fieldNames = [
         "access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers",
         "access-control-allow-methods", "access-control-allow-headers", "access-control-max-age",
     ]
 
-    /// The origins whose pages are allowed; nil for all.
+    /// The allowed origins; nil allows all.
     private let origins: [OriginPattern]?
     private let methods: [String]
     private let headers: [String]
@@ -17,15 +19,15 @@ package struct CrossOriginRules: Sendable, Equatable {
     private let allowsCredentials: Bool
     private let maxAge: Int?
 
-    /// Rules for the pages of other origins.
+    /// Creates a CORS policy.
     ///
     /// - Parameters:
-    ///   - origins: The origins whose pages are allowed; nil for all.
-    ///   - methods: Methods that they may use; empty for all.
-    ///   - headers: Fields that they may send; empty for all.
-    ///   - exposed: Fields of answers that their scripts may read, besides those that are always readable.
-    ///   - allowsCredentials: Whether browsers send cookies and passwords; this has no effect when all origins are allowed.
-    ///   - maxAge: Seconds for which a browser need not ask again; nil for the browser's default.
+    ///   - origins: The allowed origins; nil allows all.
+    ///   - methods: The allowed methods; empty allows all.
+    ///   - headers: The allowed request headers; empty allows all.
+    ///   - exposedHeaders: The response headers that scripts may read beyond the safelisted ones.
+    ///   - allowsCredentials: Whether browsers may send credentials. Ignored if all origins are allowed.
+    ///   - maxAge: The preflight cache time in seconds; nil uses the browser's default.
     package init(
         origins: [OriginPattern]?,
         methods: [String] = [],
@@ -42,9 +44,7 @@ package struct CrossOriginRules: Sendable, Equatable {
         self.maxAge = maxAge
     }
 
-    /// The fields of an answer.
-    ///
-    /// `origin`: The request's `Origin`; nil without one.
+    /// The CORS headers for a response to a request with this optional `Origin`.
     package func answer(to origin: [UInt8]?) -> [Line] {
         var lines = allowance(for: origin)
         let isAllowed = !lines.isEmpty
@@ -55,13 +55,13 @@ package struct CrossOriginRules: Sendable, Equatable {
         return lines
     }
 
-    /// The fields of the answer to a browser that asks before it sends a request.
+    /// The headers of a preflight response.
     ///
     /// - Parameters:
     ///   - origin: The request's `Origin`.
     ///   - method: Its `Access-Control-Request-Method`.
-    ///   - names: Its `Access-Control-Request-Headers`; nil without.
-    /// - Returns: The fields; when the request is not allowed none of them says that it is, so the browser does not send it.
+    ///   - names: Its `Access-Control-Request-Headers`, if any.
+    /// - Returns: The headers. If they do not allow the request, the browser does not send it.
     package func preflight(from origin: [UInt8], for method: [UInt8], with names: [UInt8]?) -> [Line] {
         var lines = allowance(for: origin)
         if !lines.isEmpty {

@@ -1,9 +1,10 @@
-/// An origin, such as `https://app.example.com`, in which one `*` may stand for letters, digits, hyphens and dots.
+/// An origin such as `https://app.example.com`, with an optional `*` that matches letters, digits, hyphens and dots.
 ///
-/// So `https://*.example.com` covers all subdomains, and `http://localhost:*` all ports, and neither covers a foreign origin.
+/// `https://*.example.com` matches all subdomains and `http://localhost:*` all ports. Neither matches an unrelated
+/// origin.
 package struct OriginPattern: Sendable, Equatable {
     private let beginning: [UInt8]
-    /// What follows the `*`; nil without one.
+    /// The text after the `*`; nil if there is no wildcard.
     private let end: [UInt8]?
 
     package init(_ text: String) {

@@ -1,13 +1,14 @@
 import Cryptography
 
-/// `$apr1$SALT$HASH`: a thousand rounds of MD5, as `htpasswd` writes it unless it is told otherwise.
+/// The default `htpasswd` hash, `$apr1$SALT$HASH`: 1,000 rounds of MD5.
 ///
-/// crypt(3) has the same algorithm under another prefix, and the prefix is a part of the hashed bytes.
+/// crypt(3) cannot compute it, because its MD5 scheme has a different prefix and the prefix is part of the hashed
+/// input.
 enum ApacheHash {
     static let mark = "$apr1$"
     static let alphabet = Array("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
 
-    /// Whether a text has a salt and a whole hash.
+    /// Whether `text` has a salt and a complete hash.
     static func isWhole(_ text: String) -> Bool {
         let parts = text.utf8.dropFirst(mark.utf8.count).split(
             separator: UInt8(ascii: "$"),
@@ -38,7 +39,7 @@ enum ApacheHash {
         return Array(mark.utf8) + salt + [UInt8(ascii: "$")] + digits(of: digest)
     }
 
-    /// The text of a digest, whose bytes are taken in a special order, six bits at a time with the lowest first.
+    /// Encodes a digest in crypt's permuted byte order, six bits at a time, lowest first.
     private static func digits(of digest: [UInt8]) -> [UInt8] {
         var text: [UInt8] = []
         func write(_ bytes: [Int], count: Int) {

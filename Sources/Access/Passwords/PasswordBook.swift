@@ -1,30 +1,34 @@
 import Base
 
-/// Users and the hashes of their passwords, as a file of `htpasswd` has them.
+/// User names and password hashes, as in an `htpasswd` file.
 package struct PasswordBook: Sendable, Equatable {
-    /// What is wrong with a file.
+    /// An error in a password file.
     package struct Fault: Error, Equatable {
-        /// The line, from 1.
+        /// The 1-based line number.
         package let line: Int
-        /// The fault and its remedy, without any secret.
+        /// The problem and its remedy.
+        ///
+        /// Contains no secrets.
         package let text: String
     }
 
     /// The result of checking credentials.
     package enum Verdict: Sendable, Equatable {
-        /// The password is the user's.
+        /// The password is correct.
         case right
         case wrongPassword
         case unknownUser
     }
 
     private var hashes: [String: PasswordHash] = [:]
-    /// Checked in place of the hash of an unknown user, so that the time does not reveal which users exist.
+    /// Checked for unknown users, so that timing does not reveal which users exist.
     private var substitute: PasswordHash?
 
     package init() {}
 
-    /// Reads a file: a line for each user, `NAME:HASH`, of which a further `:` ends the hash; `#` begins a comment.
+    /// Parses one `NAME:HASH` per line.
+    ///
+    /// A second `:` ends the hash, and `#` starts a comment.
     package init(file bytes: [UInt8]) throws(Fault) {
         var lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)[...]
         // Editors on Windows write a byte order mark.
@@ -42,20 +46,24 @@ package struct PasswordBook: Sendable, Equatable {
             guard let hash = PasswordHash(String(decoding: parts[1], as: UTF8.self)) else {
                 throw Fault(
                     line: number + 1,
-                    text: "what follows the name is no hash of a password; write it anew by apus passwd or htpasswd -B"
+                    text: "invalid password hash; regenerate it with apus passwd or htpasswd -B"
                 )
             }
             add(name, hash)
         }
     }
 
-    /// Adds a user; one that is there already keeps its password.
+    /// Adds a user.
+    ///
+    /// An existing user keeps their password.
     package mutating func add(_ name: String, _ hash: PasswordHash) {
         if hashes[name] == nil { hashes[name] = hash }
         substitute = substitute ?? hash
     }
 
-    /// These users and others; of two with the same name this one's.
+    /// Merges two tables.
+    ///
+    /// For duplicate users, this table wins.
     package func joined(with others: PasswordBook) -> PasswordBook {
         var all = self
         for (name, hash) in others.hashes { all.add(name, hash) }
@@ -64,10 +72,12 @@ package struct PasswordBook: Sendable, Equatable {
 
     package var count: Int { hashes.count }
 
-    /// The hash of a user; nil for one that is not there.
+    /// The user's hash, if the user exists.
     package func hash(of name: String) -> PasswordHash? { hashes[name] }
 
-    /// Checks a password, which takes as long as the kind of hash demands.
+    /// Checks a password.
+    ///
+    /// This can be slow, depending on the hash algorithm.
     package func check(_ credentials: Credentials) -> Verdict {
         guard let hash = hashes[credentials.user] else {
             _ = substitute?.matches(credentials.password)
@@ -77,12 +87,14 @@ package struct PasswordBook: Sendable, Equatable {
     }
 }
 
-/// A user name and a password as a client has sent them (RFC 7617); never logged.
+/// HTTP Basic credentials (RFC 7617).
+///
+/// Never logged.
 package struct Credentials: Sendable, Equatable {
     package let user: String
     package let password: [UInt8]
 
-    /// Reads a value of `Authorization`; nil for another scheme, and for a value that is not valid.
+    /// Parses an `Authorization` value; nil if it is invalid or uses another scheme.
     package init?(authorization value: some Collection<UInt8>) {
         guard let text = AuthorizationScheme.credentials(of: value, scheme: "basic"), let bytes = Base64.decode(text),
             let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
@@ -99,7 +111,7 @@ package struct Credentials: Sendable, Equatable {
 
 /// The scheme that begins a value of `Authorization` (RFC 9110 section 11.4).
 enum AuthorizationScheme {
-    /// What follows a scheme, which is given in lower case; nil for another one.
+    /// The credentials after the lowercase `scheme`; nil if the value uses another scheme.
     static func credentials(of value: some Collection<UInt8>, scheme: String) -> [UInt8]? {
         let name = value.prefix(scheme.utf8.count)
         guard name.map({ $0 | 0x20 }) == Array(scheme.utf8) else { return nil }

@@ -6,11 +6,11 @@ import HTTPWire
 /// The hash of a password in one of the forms that `htpasswd`, `openssl passwd` and crypt(3) write; never logged.
 package struct PasswordHash: Sendable, Hashable {
     private enum Kind: Hashable {
-        /// One of crypt(3): bcrypt, SHA-512, SHA-256, yescrypt, scrypt, MD5, DES.
+        /// A crypt(3) hash: bcrypt, SHA-512, SHA-256, yescrypt, scrypt, MD5 or DES.
         case system
         /// `$apr1$`, Apache's own form of MD5.
         case apache
-        /// `{SHA}` and `{SSHA}`, as LDAP has them.
+        /// LDAP's `{SHA}` and `{SSHA}`.
         case directory(digest: [UInt8], salt: [UInt8])
         /// `{PLAIN}`: the password itself.
         case plain
@@ -19,7 +19,7 @@ package struct PasswordHash: Sendable, Hashable {
     package let text: String
     private let kind: Kind
 
-    /// Reads a hash; nil for a text that is none, or only a part of one.
+    /// Parses a hash; nil if it is invalid or truncated.
     package init?(_ text: String) {
         guard text.utf8.allSatisfy({ $0 > 0x20 && $0 != 0x7F }), let kind = Self.kind(of: text) else { return nil }
         self.text = text
@@ -41,9 +41,11 @@ package struct PasswordHash: Sendable, Hashable {
         return isWhole(text) ? .system : nil
     }
 
-    /// Whether a text is a complete hash of crypt(3): an incomplete one would refuse every password without an explanation.
+    /// Whether `text` is a complete crypt(3) hash.
+    ///
+    /// A truncated one would silently reject every password.
     private static func isWhole(_ text: String) -> Bool {
-        // The digits after the last `$`; a hash by DES has no `$`.
+        // Count the characters after the last `$`. DES hashes have no `$`.
         let digits = text.utf8.reversed().prefix { $0 != UInt8(ascii: "$") }.count
         for (mark, length) in [("$2a$", 53), ("$2b$", 53), ("$2x$", 53), ("$2y$", 53), ("$1$", 22), ("$5$", 43)]
         where text.hasPrefix(mark) {
@@ -56,7 +58,7 @@ package struct PasswordHash: Sendable, Hashable {
 
     /// Whether a password has this hash; depending on the kind of hash this may take a second.
     package func matches(_ password: [UInt8]) -> Bool {
-        // C functions take a zero byte for the end of the password.
+        // C functions would truncate the password at a NUL.
         guard !password.contains(0) else { return false }
         switch kind {
         case .system: return areEqual(Self.systemHash(password, setting: text), Array(text.utf8))
@@ -70,13 +72,13 @@ package struct PasswordHash: Sendable, Hashable {
     /// The number of random bytes that a new hash needs.
     package static let randomCount = 16
 
-    /// A new hash by bcrypt, as `htpasswd -B` writes it.
+    /// Creates a bcrypt hash, like `htpasswd -B`.
     ///
     /// - Parameters:
-    ///   - password: At most 72 bytes: bcrypt does not look at more.
-    ///   - cost: One more takes twice as long.
-    ///   - random: ``randomCount`` bytes.
-    /// - Returns: Nil where the cost is not 4 to 31.
+    ///   - password: At most 72 bytes; bcrypt ignores the rest.
+    ///   - cost: The work factor. Each increment doubles the time.
+    ///   - random: ``saltSize`` random bytes.
+    /// - Returns: Nil if the cost is not in 4...31.
     package static func make(_ password: [UInt8], cost: Int, random: [UInt8]) -> PasswordHash? {
         guard (4...31).contains(cost), random.count == randomCount else { return nil }
         var setting = [CChar](repeating: 0, count: 192)

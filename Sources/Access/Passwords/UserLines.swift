@@ -1,12 +1,12 @@
-/// Changes one user in a file of users, and leaves the rest of the file unchanged.
+/// Edits one user in an `htpasswd` file, preserving everything else.
 package enum UserLines {
-    /// The file with another password of a user.
+    /// Sets or removes a user's password.
     ///
     /// - Parameters:
-    ///   - file: The present file, with lines as ``PasswordBook`` reads them.
-    ///   - user: The name.
-    ///   - hash: The new password's hash; nil to remove the user.
-    /// - Returns: The new file; nil when the user to be removed does not exist.
+    ///   - file: The current contents, in the format of ``PasswordBook``.
+    ///   - user: The user name.
+    ///   - hash: The new hash; nil removes the user.
+    /// - Returns: The new contents; nil if the user to remove does not exist.
     package static func changed(_ file: [UInt8], user: String, hash: PasswordHash?) -> [UInt8]? {
         let mark = Array("\(user):".utf8)
         var isThere = false
@@ -16,7 +16,7 @@ package enum UserLines {
                 lines.append(Array(line))
                 continue
             }
-            // Of two lines for one name only the first one counts.
+            // Drop duplicates, since only a user's first line is used.
             if !isThere, let hash { lines.append(mark + Array(hash.text.utf8)) }
             isThere = true
         }

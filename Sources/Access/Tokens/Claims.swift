@@ -1,16 +1,18 @@
 package import ApusConfiguration
 import FoundationEssentials
 
-/// What a provider says of somebody.
+/// The claims of a JWT or an OIDC user.
 package struct Claims: Sendable, Equatable {
-    /// Bytes of a field that has a list: servers take 8 KiB for a line, and some no more for a whole head.
+    /// The maximum size of a claim header.
+    ///
+    /// Servers allow 8 KiB per line, and some only that much for the whole head.
     static let fieldSizeMax = 4_096
 
     var values: [String: TokenValue]
 
     init(_ values: [String: TokenValue]) { self.values = values }
 
-    /// Nil for what is no object of JSON.
+    /// Returns nil unless `json` is a JSON object.
     package init?(json: [UInt8]) {
         guard let values = TokenValue.object(json) else { return nil }
         self.values = values
@@ -18,7 +20,7 @@ package struct Claims: Sendable, Equatable {
 
     package var json: [UInt8] { Array((try? JSONEncoder().encode(values)) ?? Data()) }
 
-    /// A claim by its name, or by the names on the way to it with dots between them, as in `realm_access.roles`.
+    /// Looks up a claim by name or by dotted path, such as `realm_access.roles`.
     package subscript(path: String) -> TokenValue? {
         if let value = values[path] { return value }
         var value = TokenValue.object(values)
@@ -29,20 +31,22 @@ package struct Claims: Sendable, Equatable {
         return value
     }
 
-    /// The same with the claims of others that it lacks.
+    /// Returns a copy with missing claims filled in from `others`.
     package func adding(_ others: Claims) -> Claims {
         var others = others.values
-        // Whether an address is verified is said of that address alone.
+        // `email_verified` applies only to the address it came with.
         if let email = values["email"], email != others["email"] { others["email_verified"] = nil }
         return Claims(values.merging(others) { own, _ in own })
     }
 
-    /// What people call the person; empty where nothing says it.
+    /// The user's display name; empty if no claim provides one.
     package var name: String {
         ["email", "preferred_username", "sub"].lazy.compactMap { self[$0]?.fieldText }.first ?? ""
     }
 
-    /// The email address in lower case, if the provider says that it is the person's: at some providers anybody may enter any.
+    /// The lowercase email address, only if verified.
+    ///
+    /// Some providers let users enter any address.
     private var verifiedEmail: String? {
         guard
             ["email_verified", "xms_edov"].contains(where: { self[$0] == .truth(true) || self[$0] == .text("true") }),
@@ -51,14 +55,14 @@ package struct Claims: Sendable, Equatable {
         return email.lowercased()
     }
 
-    /// Whether the person may enter.
+    /// Whether the claims satisfy the route's `allow` rules.
     package func meet(_ signIn: Route.OpenID) -> Bool {
         func has(_ claim: String, oneOf wanted: [String]) -> Bool {
             let own =
                 if case .list(let list)? = self[claim] { list.compactMap(\.fieldText) } else {
                     [self[claim]?.fieldText ?? ""]
                 }
-            // Strings are equal in Swift where they look alike, which names at a provider are not.
+            // Compare bytes: Swift's string equality would conflate canonically equivalent names.
             return wanted.isEmpty
                 || own.contains { one in wanted.contains { !$0.isEmpty && $0.utf8.elementsEqual(one.utf8) } }
         }
@@ -73,10 +77,12 @@ package struct Claims: Sendable, Equatable {
             }
     }
 
-    /// The fields for a backend; a long list has what the rules name first, and no more than fits.
+    /// The claim headers for the backend.
+    ///
+    /// Oversized lists are truncated, keeping values named in the rules first.
     package func fields(for signIn: Route.OpenID) -> [(name: String, value: [UInt8])] {
         let named = Set(signIn.allowed.flatMap { $0.groups + $0.claims.values.joined() })
-        // Anybody may have entered an address that the provider calls unverified.
+        // An unverified email address could belong to anyone.
         let isUnverified = [.truth(false), .text("false")].contains(self["email_verified"])
         return signIn.claimHeaders.compactMap { header in
             if header.value == "email", isUnverified { return nil }
@@ -85,7 +91,7 @@ package struct Claims: Sendable, Equatable {
                     $0.utf8.count <= Self.fieldSizeMax ? (header.name, Array($0.utf8)) : nil
                 }
             }
-            // A group named `a,admins` must not pass for two.
+            // Escape commas so that a group named `a,admins` is not read as two.
             let texts = list.compactMap { $0.fieldText?.replacing(",", with: "%2C") }
             let isLong = texts.reduce(0) { $0 + $1.utf8.count + 1 } > Self.fieldSizeMax
             var value: [UInt8] = []

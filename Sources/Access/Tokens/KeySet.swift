@@ -2,20 +2,20 @@ import Base
 import Cryptography
 import HTTPWire
 
-/// Public keys by which tokens are checked: a JWK Set (RFC 7517).
+/// The public keys for verifying JWTs (RFC 7517).
 package struct KeySet: Sendable, Equatable {
-    /// What is wrong with a document.
+    /// An error in a JWKS document.
     package struct Fault: Error, Equatable {
-        /// The fault and its remedy.
+        /// The problem and its remedy.
         package let text: String
     }
 
-    /// A key with its name and its algorithm.
+    /// A key with its ID and algorithm.
     struct Key: Sendable, Equatable {
         let key: VerifyingKey
-        /// Its name; nil without one.
+        /// The key ID (`kid`), if any.
         let name: String?
-        /// The only algorithm that it may be used with; nil for all algorithms of its type.
+        /// The only algorithm allowed with this key; nil allows all that suit its type.
         let algorithm: SignatureAlgorithm?
     }
 
@@ -24,19 +24,19 @@ package struct KeySet: Sendable, Equatable {
     /// Reads a set, or a single key; keys of unsupported types are left out.
     package init(document: [UInt8]) throws(Fault) {
         guard let object = TokenValue.object(document) else {
-            throw Fault(text: "is no JSON object; give a JWK Set, such as {\"keys\": [...]}")
+            throw Fault(text: "is not a JSON object; provide a JWK Set, such as {\"keys\": [...]}")
         }
         let listed: [TokenValue]
         switch object["keys"] {
         case .list(let values)?: listed = values
         case nil where object["kty"] != nil: listed = [.object(object)]
-        default: throw Fault(text: "has no keys; give a JWK Set, such as {\"keys\": [...]}")
+        default: throw Fault(text: "has no keys; provide a JWK Set, such as {\"keys\": [...]}")
         }
         keys = listed.compactMap(Self.key)
         guard !keys.isEmpty else {
             throw Fault(
                 text:
-                    "has no public key that tokens can be checked with: RSA of 2048 bits or more, EC on P-256, P-384 or "
+                    "has no public key of a supported type: RSA of 2048 bits or more, EC on P-256, P-384 or "
                     + "P-521, or Ed25519"
             )
         }

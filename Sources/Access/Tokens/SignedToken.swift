@@ -2,13 +2,15 @@ import Base
 import Cryptography
 import HTTPWire
 
-/// Why a token is refused, without any of its contents.
+/// The reason a JWT was rejected.
+///
+/// It includes none of the token's contents.
 package enum TokenFault: Error, Sendable, Equatable, CaseIterable {
-    /// It is no JSON Web Token.
+    /// The token is not a valid JWT.
     case malformed
-    /// It is not signed, or by an unsupported algorithm.
+    /// The token is unsigned or uses an unsupported algorithm.
     case algorithm
-    /// It names a key that is not in the set.
+    /// The token's key ID is not in the key set.
     case unknownKey
     case signature
     case expired
@@ -16,17 +18,17 @@ package enum TokenFault: Error, Sendable, Equatable, CaseIterable {
     case issuer
     case audience
 
-    /// In words, for the log.
+    /// A description for logs.
     package var text: String {
         switch self {
-        case .malformed: "the token is no JSON Web Token"
-        case .algorithm: "the token is not signed by an algorithm that is accepted"
-        case .unknownKey: "the token names a key that is not known"
-        case .signature: "the token's signature is wrong"
+        case .malformed: "the token is not a valid JWT"
+        case .algorithm: "the token's signature algorithm is not supported"
+        case .unknownKey: "the token's key ID is unknown"
+        case .signature: "the token's signature is invalid"
         case .expired: "the token has expired"
         case .notYetValid: "the token is not valid yet"
-        case .issuer: "the token is of another issuer"
-        case .audience: "the token is for another audience"
+        case .issuer: "the token's issuer does not match"
+        case .audience: "the token's audience does not match"
         }
     }
 }
@@ -37,7 +39,7 @@ package struct TokenRules: Sendable, Equatable {
     package var issuers: [String]
     /// Accepted audiences (`aud`), of which a token must name one; empty for all.
     package var audiences: [String]
-    /// Seconds by which clocks may differ.
+    /// The allowed clock skew in seconds.
     package var leeway: Int
 
     package init(issuers: [String] = [], audiences: [String] = [], leeway: Int = 0) {
@@ -49,21 +51,21 @@ package struct TokenRules: Sendable, Equatable {
 
 /// A JSON Web Token with a valid signature and valid claims (RFC 7519).
 package struct SignedToken: Sendable, Equatable {
-    /// The most JSON values in a header, which has to be decoded before the signature is verified.
+    /// The limit on JSON values in the JWT header, which is decoded before the signature is verified.
     private static let headerValueLimit = 128
 
     package let claims: Claims
-    /// Seconds since 1970 at which it expires; nil for never.
+    /// The expiry time in Unix seconds, if any.
     package let expiry: Double?
 
-    /// Checks a token.
+    /// Verifies a token.
     ///
     /// - Parameters:
-    ///   - text: The token as the client has sent it.
-    ///   - keys: The keys that may have signed it.
-    ///   - rules: The claims that it must have.
-    ///   - now: Seconds since 1970.
-    /// - Throws: Why the token is refused.
+    ///   - text: The encoded token.
+    ///   - keys: The trusted signing keys.
+    ///   - rules: The required claims.
+    ///   - now: The Unix time in seconds.
+    /// - Throws: The reason the token is rejected.
     package init(_ text: [UInt8], keys: KeySet, rules: TokenRules, now: Int) throws(TokenFault) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
@@ -89,10 +91,10 @@ package struct SignedToken: Sendable, Equatable {
         try check(rules, now: Double(now))
     }
 
-    /// Checks its time and its claims.
+    /// Validates the token's lifetime, issuer and audience.
     package func check(_ rules: TokenRules, now: Double) throws(TokenFault) {
         let leeway = Double(rules.leeway)
-        // An expiry that is no number counts as passed.
+        // A non-numeric expiry counts as expired.
         if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }
         if let value = claims["nbf"], value.number.map({ $0 - leeway > now }) ?? true { throw .notYetValid }
         if !rules.issuers.isEmpty, !rules.issuers.contains(claims["iss"]?.text ?? "") { throw .issuer }

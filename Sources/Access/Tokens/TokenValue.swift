@@ -1,7 +1,7 @@
 import Base
 import FoundationEssentials
 
-/// A value of JSON in a token or a set of keys.
+/// A JSON value in a JWT or JWK Set.
 package enum TokenValue: Sendable, Equatable, Codable {
     case none
     case truth(Bool)
@@ -45,13 +45,13 @@ package enum TokenValue: Sendable, Equatable, Codable {
         return try? JSONDecoder().decode([String: TokenValue].self, from: Data(bytes))
     }
 
-    /// The text; nil for another value.
+    /// The value if it is a string.
     package var text: String? { if case .text(let text) = self { text } else { nil } }
 
-    /// The number; nil for another value.
+    /// The value if it is a number.
     var number: Double? { if case .number(let number) = self { number } else { nil } }
 
-    /// The texts of a list, or the only one.
+    /// The strings in a list, or a single string as a list.
     var texts: [String] {
         switch self {
         case .text(let text): [text]
@@ -60,14 +60,14 @@ package enum TokenValue: Sendable, Equatable, Codable {
         }
     }
 
-    /// The value in a header field, with commas between the elements of a list; nil for null and for objects.
+    /// The value formatted for a header, with lists joined by commas; nil for null and objects.
     package var fieldText: String? {
         switch self {
         case .none, .object: nil
         case .truth(let truth): "\(truth)"
         case .number(let number): number == number.rounded() && abs(number) < 1e15 ? "\(Int(number))" : "\(number)"
         case .text(let text):
-            // A control character could end the field.
+            // Replace control characters to prevent header injection.
             String(String.UnicodeScalarView(text.unicodeScalars.map { $0.value < 0x20 || $0.value == 0x7F ? " " : $0 }))
         case .list(let values): values.compactMap(\.fieldText).joined(separator: ",")
         }
