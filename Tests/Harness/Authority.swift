@@ -1,13 +1,13 @@
 import Glibc
 
-/// A certificate authority whose files openssl makes.
+/// A test CA backed by the openssl command.
 struct Authority {
     let directory: PrivateDirectory
-    /// Its own certificate's file.
+    /// The path of the CA certificate.
     let certificate: String
     private let key: String
 
-    /// A root; or an authority that another one has certified.
+    /// Creates a root CA, or an intermediate signed by `parent`.
     init(_ name: String = "Test Authority", under parent: Authority? = nil) throws {
         self.directory = try PrivateDirectory()
         self.certificate = "\(self.directory.path)/ca.pem"
@@ -40,14 +40,13 @@ struct Authority {
         let certificate: String
         let key: String
 
-        /// As an element of `certificates`.
+        /// The YAML for one entry of `certificates`.
         var yaml: String { "{certificate: \(self.certificate), key: \(self.key)}" }
     }
 
-    /// Issues a certificate for names such as `DNS:a.example`, or for none; it replaces an earlier one whose files have the same
-    /// name.
+    /// Issues a certificate for optional SANs such as `DNS:a.example`, replacing any with the same file name.
     ///
-    /// `key`: The kind of key, as openssl names it.
+    /// `key` is openssl's key specification.
     func issue(
         _ file: String,
         _ names: String,
@@ -121,7 +120,7 @@ struct Authority {
         return Issued(certificate: "\(base).pem", key: "\(base).key")
     }
 
-    /// Writes the list of the certificates that it has revoked; returns its file.
+    /// Writes a CRL that revokes the given certificates and returns its path.
     func revoke(_ revoked: [Issued] = [], seconds: Int = 3_600) throws -> String {
         let base = "\(self.directory.path)/revoked"
         _ = try self.directory.write("revoked.db", "")

@@ -2,22 +2,24 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// A backend that records what it receives and answers by a script, each connection on a thread of its own.
+/// A scripted backend that records what it receives.
+///
+/// Each connection runs on its own thread.
 final class Backend: Sendable {
     /// Serves one connection, which is closed when the script returns or throws.
     typealias Script = @Sendable (BackendConnection) throws -> Void
 
-    /// What the backend has received so far.
+    /// Everything the backend has received so far.
     struct Record: Sendable {
         /// Connections accepted.
         var connections = 0
-        /// The numbers of connections that the script or the other side has ended, in the order of their ends.
+        /// The indices of closed connections, in closing order.
         var ended: [Int] = []
         /// Bytes received on all connections.
         var byteCount = 0
-        /// The first of those bytes.
+        /// The first received bytes, up to about 1 MiB.
         var bytes: [UInt8] = []
-        /// Requests, each with the number of its connection, from 0.
+        /// The requests, each with its zero-based connection index.
         var requests: [(connection: Int, message: Message)] = []
 
         var targets: [String] { requests.map(\.message.target) }
@@ -30,7 +32,7 @@ final class Backend: Sendable {
     private let isStopped = Monitor(false)
     private let isListening: Bool
 
-    /// Listens at an address, at a port of loopback that the kernel chooses unless told otherwise.
+    /// Listens at `endpoint`, by default on an ephemeral loopback port.
     init(at endpoint: Endpoint = .ip("127.0.0.1", port: 0), _ script: @escaping Script) throws {
         let fd = try TestSocket.bind(endpoint)
         guard listen(fd, 1_024) == 0 else { throw WireError.system("listen", errno) }
@@ -54,12 +56,12 @@ final class Backend: Sendable {
         self.endpoint = .ip("127.0.0.1", port: TestSocket.port(of: descriptor))
     }
 
-    /// A backend that refuses connections, at a port that no other process gets meanwhile.
+    /// A backend that reserves a port but refuses connections.
     static func refusing() throws -> Backend {
         Backend(refusingAt: try TestSocket.bind(.ip("127.0.0.1", port: 0)))
     }
 
-    /// A backend that gives every request the same answer, and keeps its connections.
+    /// A keep-alive backend that sends the same response to every request.
     static func answering(_ answer: String = Answer.ok(), at endpoint: Endpoint = .ip("127.0.0.1", port: 0)) throws
         -> Backend
     {
@@ -68,7 +70,7 @@ final class Backend: Sendable {
         }
     }
 
-    /// The address as the configuration writes it.
+    /// The address in configuration syntax.
     var address: String {
         switch endpoint {
         case .ip(let host, let port): host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
@@ -82,9 +84,9 @@ final class Backend: Sendable {
     /// Requests seen so far.
     var requests: [Message] { record.now.requests.map(\.message) }
 
-    /// Ends the socket and all connections.
+    /// Closes the listening socket and all connections.
     func stop() {
-        // Closed only once, since the number may belong to another socket afterwards.
+        // Close only once, because the descriptor may be reused.
         guard
             isStopped.update({ was in
                 defer { was = true }; return !was
@@ -137,14 +139,14 @@ struct BackendConnection: Sendable {
     let stream: ByteStream
     let record: Monitor<Backend.Record>
 
-    /// The next request, recorded; nil when the other side ends the connection.
+    /// Reads and records the next request; nil if the peer closed the connection.
     func request() throws -> Message? {
         guard let message = try stream.readRequest() else { return nil }
         record.update { $0.requests.append((index, message)) }
         return message
     }
 
-    /// The next request's head, recorded; its body is not read yet.
+    /// Reads and records the next request head, leaving the body unread.
     func head() throws -> Message? {
         guard let message = try stream.readHead() else { return nil }
         record.update { $0.requests.append((index, message)) }
@@ -154,7 +156,7 @@ struct BackendConnection: Sendable {
     func send(_ text: String) throws { try stream.send(text) }
     func send(_ bytes: [UInt8]) throws { try stream.send(bytes) }
 
-    /// Blocks until the other side ends the connection, orderly or not.
+    /// Blocks until the peer closes or resets the connection.
     func waitForEnd() { _ = try? stream.drainToEnd() }
 
     func reset() { stream.reset() }

@@ -39,7 +39,7 @@ final class ByteStream: @unchecked Sendable {
         if isClosed.now { throw WireError.closed }
     }
 
-    /// Ends the sending direction only.
+    /// Half-closes the connection.
     func finish() { isClosed.update { if !$0 { shutdown(descriptor, CInt(SHUT_WR)) } } }
 
     /// Wakes a thread that is blocked on this socket.
@@ -47,7 +47,7 @@ final class ByteStream: @unchecked Sendable {
         isClosed.update { if !$0 { shutdown(descriptor, CInt(SHUT_RDWR)) } }
     }
 
-    /// Changes the time limit for each step, in place of that of all tests.
+    /// Overrides the default timeout for each socket operation.
     func setDeadline(seconds: Int = 0, milliseconds: Int = 0) {
         TestSocket.setDeadline(seconds: seconds, milliseconds: milliseconds, on: descriptor)
     }
@@ -92,7 +92,7 @@ final class ByteStream: @unchecked Sendable {
     /// Whether bytes wait in the buffer.
     var hasBuffered: Bool { position < buffer.count }
 
-    /// Exactly this many bytes.
+    /// Reads exactly `count` bytes.
     func read(_ count: Int) throws -> [UInt8] {
         while buffer.count - position < count {
             guard try fill() else { throw WireError.truncated }

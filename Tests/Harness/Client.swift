@@ -1,7 +1,7 @@
 import ApusConfiguration
 import Glibc
 
-/// A client that sends any bytes.
+/// A test client that sends raw bytes.
 struct Client: Sendable {
     let stream: ByteStream
 
@@ -15,13 +15,13 @@ struct Client: Sendable {
     /// The next response.
     func response(toHead: Bool = false) throws -> Message { try stream.readResponse(toHead: toHead) }
 
-    /// Sends a request's text and reads its response.
+    /// Sends a raw request and reads its response.
     func exchange(_ request: String) throws -> Message {
         try send(request)
         return try response(toHead: request.hasPrefix("HEAD "))
     }
 
-    /// A GET of a path.
+    /// Sends a GET request and reads its response.
     func get(_ path: String = "/", _ fields: String...) throws -> Message {
         try exchange(Request.get(path, fields.joined(separator: "\r\n")))
     }
@@ -34,7 +34,7 @@ struct Client: Sendable {
     func reset() { stream.reset() }
 }
 
-/// Texts of requests.
+/// Builds raw HTTP requests.
 enum Request {
     static func get(_ path: String = "/", _ fields: String = "") -> String {
         "GET \(path) HTTP/1.1\r\nHost: a.example\r\n\(fields)\(fields.isEmpty ? "" : "\r\n")\r\n"
@@ -45,7 +45,7 @@ enum Request {
     }
 }
 
-/// Texts of responses.
+/// Builds raw HTTP responses.
 enum Answer {
     /// The head of a response with a chunked body.
     static let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"

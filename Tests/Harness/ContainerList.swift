@@ -1,7 +1,7 @@
 @testable import ApusConfiguration
 @testable import Discovery
 
-/// What containers add to a node's configuration, as a test says it.
+/// A fake Docker source whose containers contribute configuration fragments.
 final class ContainerList: Sendable {
     private struct State {
         var containers = SourceState()
@@ -10,15 +10,15 @@ final class ContainerList: Sendable {
 
     private let state = Monitor(State())
 
-    /// Containers by name, each with pools and routes as a file would have them.
+    /// Creates containers by name, each with YAML for its pools and routes.
     init(_ containers: KeyValuePairs<String, String> = [:]) throws {
         try set(containers)
     }
 
-    /// What an engine would tell now.
+    /// The current state of the source.
     var now: SourceState { state.now.containers }
 
-    /// Replaces all containers, and tells the node.
+    /// Replaces all containers and notifies the node.
     func set(_ containers: KeyValuePairs<String, String>) throws {
         let parts = try containers.enumerated().map { index, container in
             guard let tree = YAMLReader.tree(of: container.value, report: FaultReport(file: "")) else {
@@ -32,10 +32,10 @@ final class ContainerList: Sendable {
         }
     }
 
-    /// The engine does not answer any more, for this reason.
+    /// Simulates a Docker engine failure.
     func fail(_ reason: String) { state.update { $0.containers.trouble = reason } }
 
-    /// What a node hears of them.
+    /// The stream of states that a node subscribes to.
     @Sendable func watch(_: DockerSource) -> AsyncStream<SourceState> {
         AsyncStream { continuation in
             state.update { state in

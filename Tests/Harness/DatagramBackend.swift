@@ -2,12 +2,14 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// A backend for datagrams that records what it gets and answers by a script, on a thread of its own.
+/// A scripted UDP backend that records what it receives.
+///
+/// It runs on its own thread.
 final class DatagramBackend: Sendable {
     /// A received datagram.
     struct Request: Sendable, Equatable {
         var text: String
-        /// The port that it was sent from: each session has its own.
+        /// The source port, which is unique per UDP session.
         var port: Int
     }
 
@@ -16,7 +18,7 @@ final class DatagramBackend: Sendable {
     private let socket: DatagramSocket
     private let isStopped = Monitor(false)
 
-    /// `answers`: Returns the answers to a datagram.
+    /// Creates a backend that replies to each datagram with the closure's results.
     init(
         _ name: String,
         at endpoint: Endpoint = .ip("127.0.0.1", port: 0),
@@ -36,7 +38,7 @@ final class DatagramBackend: Sendable {
         }
     }
 
-    /// A backend that answers with its name and the received text.
+    /// A backend that replies with its name and the received text.
     static func echoing(_ name: String) throws -> DatagramBackend {
         try DatagramBackend(name) { ["\(name):\($0)"] }
     }
@@ -49,10 +51,12 @@ final class DatagramBackend: Sendable {
 
     var port: Int { self.socket.port }
 
-    /// The address as the configuration writes it.
+    /// The address in configuration syntax.
     var address: String { "127.0.0.1:\(self.port)" }
 
-    /// Ends the thread; the port becomes free with the end of this object.
+    /// Stops the thread.
+    ///
+    /// The port is released on deinit.
     func stop() {
         self.isStopped.update { $0 = true }
         // Wakes the thread, which waits for a datagram.
@@ -60,9 +64,9 @@ final class DatagramBackend: Sendable {
     }
 }
 
-/// Runs a node with a listener `dns` of protocol udp and a pool `main` around `body`.
+/// Runs `body` against a node with a UDP listener `dns` and a pool `main`.
 ///
-/// Further keys of listener and pool are written as in a flow mapping.
+/// `listener` and `pool` take extra keys in YAML flow syntax.
 func serveDatagrams<Result>(
     _ backends: DatagramBackend...,
     address: String = "127.0.0.1:0",
@@ -80,7 +84,7 @@ func serveDatagrams<Result>(
     }
 }
 
-/// The configuration of such a node.
+/// The configuration used by `serveDatagrams`.
 func datagramConfiguration(
     _ backends: [DatagramBackend],
     address: String = "127.0.0.1:0",
@@ -99,17 +103,17 @@ func datagramConfiguration(
 }
 
 extension RunningNode {
-    /// Waits until a backend is used for new sessions, or not used, on all event loops.
+    /// Waits until all event loops see a backend as up or down.
     func until(backend: String, isUp: Bool) async throws {
         try await self.until("apus_backend_up{pool=\"main\",backend=\"\(backend)\"}", is: isUp ? 1 : 0)
-        // The node knows this before its event loops do; the next request to the admin API passes all of these.
+        // The event loops learn this after the node does. Another admin API request passes through all of them.
         _ = try await self.metric("apus_ready")
     }
 
-    /// The port of the listener for datagrams.
+    /// The UDP listener's port.
     var datagramPort: Int { if case .ip(_, let port) = self.endpoint("dns") { port } else { 0 } }
 
-    /// A new client of that listener.
+    /// Creates a client of the UDP listener.
     func datagramClient(at host: String = "127.0.0.1", from source: String? = nil) throws -> DatagramSocket {
         try DatagramSocket(to: .ip(host, port: self.datagramPort), from: source.map { .ip($0, port: 0) })
     }

@@ -6,7 +6,7 @@ import NIOCore
 final class DatagramSocket: Sendable {
     let descriptor: CInt
 
-    /// A socket bound to an address, at a port that the kernel chooses unless told otherwise.
+    /// Binds to `endpoint`, by default on an ephemeral port.
     init(at endpoint: Endpoint = .ip("127.0.0.1", port: 0)) throws {
         let address = try TestSocket.address(endpoint)
         let type = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)

@@ -1,9 +1,9 @@
-/// Prometheus' text format, read as strictly as Prometheus does.
+/// Parses the Prometheus text format as strictly as Prometheus does.
 struct Exposition {
     /// One metric.
     struct Family {
         var type = ""
-        /// Values by series, a name with its labels.
+        /// The values, keyed by series name and labels.
         var samples: [String: Double] = [:]
     }
 
@@ -17,7 +17,7 @@ struct Exposition {
     private(set) var families: [String: Family] = [:]
 
     init(_ text: String) throws {
-        guard text.hasSuffix("\n") else { throw Fault(line: "", reason: "the last line does not end") }
+        guard text.hasSuffix("\n") else { throw Fault(line: "", reason: "missing final newline") }
         var current = ""
         var helped = ""
         for line in text.split(separator: "\n") {
@@ -28,7 +28,7 @@ struct Exposition {
             } else if line.hasPrefix("# TYPE ") {
                 guard words.count == 4, ["counter", "gauge", "histogram"].contains(words[3]), words[2] == helped,
                     self.families[words[2]] == nil, words[3] != "counter" || words[2].hasSuffix("_total")
-                else { throw Fault(line: String(line), reason: "a bad type, a second one, or none expected here") }
+                else { throw Fault(line: String(line), reason: "invalid, duplicate or unexpected TYPE") }
                 current = words[2]
                 self.families[current] = Family(type: words[3])
             } else {
@@ -40,10 +40,10 @@ struct Exposition {
                 let isHistogram = self.families[current]?.type == "histogram"
                 let suffixes = isHistogram ? ["_bucket", "_sum", "_count"] : [""]
                 guard suffixes.contains(where: { name == current + $0 }) else {
-                    throw Fault(line: String(line), reason: "a sample of no metric")
+                    throw Fault(line: String(line), reason: "sample of an undeclared metric")
                 }
                 guard self.families[current]?.samples.updateValue(value, forKey: series) == nil else {
-                    throw Fault(line: String(line), reason: "a second value")
+                    throw Fault(line: String(line), reason: "duplicate series")
                 }
             }
         }

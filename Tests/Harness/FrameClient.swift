@@ -1,7 +1,7 @@
 import ApusConfiguration
 import TestSupport
 
-/// The received parts of an answer.
+/// The parts of a message received on one stream.
 struct FramedAnswer {
     var interim: [Fields] = []
     var fields: Fields?
@@ -9,7 +9,7 @@ struct FramedAnswer {
     var trailers: Fields?
     /// The code that the stream was reset with.
     var reset: Int?
-    /// Whether the stream has ended, and whether it did so with its first section.
+    /// Whether the stream has ended, and whether it ended with its first header section.
     var isComplete = false
     var isAlone = false
 
@@ -19,25 +19,27 @@ struct FramedAnswer {
     subscript(name: String) -> String? { self.fields?.first(name: name) }
 }
 
-/// A client of HTTP/2, or a backend, that sends the frames which a test chooses; used by one thread at a time.
+/// An HTTP/2 client or backend that sends raw frames.
+///
+/// Not thread-safe.
 final class FrameClient {
     static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
 
     let stream: ByteStream
     private let decoder = FieldDecoder()
-    /// Names of all fields that came marked as never to be put into a compression table.
+    /// The names of all headers received as never-indexed.
     var secretNames: [String] { self.decoder.secretNames }
-    /// The received part of a section that is not complete.
+    /// The header block fragments received so far.
     private var block: [UInt8] = []
     private var isLastSection = false
     private var answers: [Int: FramedAnswer] = [:]
     private var nextStream = 1
-    /// The GOAWAY frames of the other side.
+    /// The GOAWAY frames received.
     private(set) var goAways: [(last: Int, code: Int)] = []
     private(set) var settings: [Int: Int] = [:]
-    /// Bytes that the other side has granted, by stream; 0 stands for the connection.
+    /// The window granted by the peer, by stream; 0 is the connection.
     private(set) var granted: [Int: Int] = [:]
-    /// Bytes that were sent, by stream; 0 stands for the connection.
+    /// The bytes sent, by stream; 0 is the connection.
     private var sent: [Int: Int] = [:]
     private(set) var pongs = 0
     private(set) var dataFrames = 0
@@ -57,7 +59,7 @@ final class FrameClient {
         try self.stream.send(Array(introduction.utf8) + Self.preface + frame.bytes)
     }
 
-    /// The backend's side of a connection that was accepted.
+    /// Acts as the server on an accepted connection.
     init(serving stream: ByteStream, settings: KeyValuePairs<Int, Int> = [:]) throws {
         self.stream = stream
         let payload = settings.flatMap { Frame.number($0, 2) + Frame.number($1, 4) }
@@ -65,7 +67,7 @@ final class FrameClient {
         guard try stream.read(24) == Self.preface else { throw WireError.malformed("no preface") }
     }
 
-    /// The next stream on which a request began; nil at the connection's end.
+    /// Waits for the next request and returns its stream; nil if the connection closes.
     func nextRequest() throws -> Int? {
         while true {
             let begun = self.answers.filter { $0.value.fields != nil && !self.told.contains($0.key) }
@@ -87,7 +89,7 @@ final class FrameClient {
 
     func send(_ frames: Frame...) throws { try self.stream.send(frames.flatMap(\.bytes)) }
 
-    /// The fields of a request, followed by further ones.
+    /// The request pseudo-headers, followed by `more`.
     static func request(_ method: String = "GET", _ path: String = "/", _ more: (String, String)...) -> Fields {
         var fields = Fields([
             (":method", method), (":scheme", "http"), (":authority", "a.example"), (":path", path),
@@ -122,7 +124,7 @@ final class FrameClient {
         try self.send(Frame(type: Frame.Kind.data, flags: isLast ? 1 : 0, stream: stream, payload: bytes))
     }
 
-    /// Sends as many frames as it takes, each when the other side has room for it.
+    /// Sends all bytes as DATA frames, respecting flow control.
     func sendAll(_ bytes: [UInt8], on stream: Int, isLast: Bool = false) throws {
         var rest = bytes[...]
         while !rest.isEmpty {
@@ -138,39 +140,43 @@ final class FrameClient {
         return min(own, 65_535 + self.granted[0, default: 0] - self.sent[0, default: 0])
     }
 
-    /// Grants the largest window for the connection; that of streams is set by SETTINGS_INITIAL_WINDOW_SIZE.
+    /// Opens the connection window fully.
+    ///
+    /// Stream windows come from SETTINGS_INITIAL_WINDOW_SIZE.
     func grantAll() throws { try self.grant(Int(Int32.max) - 65_535, on: 0) }
 
     func grant(_ count: Int, on stream: Int) throws {
         try self.send(Frame(type: Frame.Kind.windowUpdate, stream: stream, payload: Frame.number(count, 4)))
     }
 
-    /// Lowers the window of all streams, open ones too; returns when the other side has confirmed it.
+    /// Lowers the window of all streams, including open ones, and waits for the peer to process it.
     func lowerWindows(to size: Int) throws {
         try self.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(size, 4)))
         try self.awaitReading()
     }
 
-    /// Returns when the other side has read all that was sent.
+    /// Waits until the peer has read everything sent so far.
     func awaitReading() throws {
         let pongs = self.pongs
         try self.send(Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)))
         try self.read { $0.pongs > pongs }
     }
 
-    /// Sends a request and reads its answer.
+    /// Sends a request and reads its response.
     func exchange(_ fields: Fields) throws -> FramedAnswer { try self.answer(on: self.begin(fields)) }
 
-    /// The answer on a stream, up to its end or reset.
+    /// Reads until the stream ends or is reset, and returns its response.
     func answer(on stream: Int) throws -> FramedAnswer {
         try self.read { $0.answers[stream].map { $0.isComplete || $0.reset != nil } ?? false }
         return self.answers[stream] ?? FramedAnswer()
     }
 
-    /// The parts of an answer that were received so far.
+    /// The parts of a response that were received so far.
     func partial(on stream: Int) -> FramedAnswer { self.answers[stream] ?? FramedAnswer() }
 
-    /// Reads frames until something is as wanted; throws at the connection's end.
+    /// Reads frames until the condition holds.
+    ///
+    /// Throws if the connection closes first.
     func read(until isDone: (FrameClient) -> Bool) throws {
         while !isDone(self) {
             guard try self.readFrame() else { throw WireError.truncated }
@@ -182,7 +188,7 @@ final class FrameClient {
         do {
             while try self.readFrame() {}
         } catch WireError.reset {
-            // The other side has closed without reading all bytes.
+            // The peer has closed without reading all bytes.
         }
     }
 
@@ -209,7 +215,7 @@ final class FrameClient {
                 let key = Int(frame.payload[index]) << 8 | Int(frame.payload[index + 1])
                 self.settings[key] = frame.number(at: index + 2)
             }
-            // Errors are ignored: the other side may have closed, and there may be more to read.
+            // Errors are ignored: the peer may have closed, and there may be more to read.
             try? self.send(Frame(type: Frame.Kind.settings, flags: 1))
         case Frame.Kind.ping where frame.isLast: self.pongs += 1
         case Frame.Kind.ping: try? self.send(Frame(type: Frame.Kind.ping, flags: 1, payload: frame.payload))

@@ -1,7 +1,7 @@
 import TestSupport
 
 extension Backend {
-    /// What a backend does with each of its connections of HTTP/2.
+    /// The script that a backend runs for each HTTP/2 connection.
     typealias FrameScript = @Sendable (FrameClient, BackendConnection) throws -> Void
 
     /// A backend that speaks HTTP/2.

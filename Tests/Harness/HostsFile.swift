@@ -4,13 +4,13 @@ import Discovery
 import Glibc
 import NIOCore
 
-/// The names that a node under test can look up, in the format of /etc/hosts.
+/// A fake resolver configured in /etc/hosts format.
 ///
-/// Lines such as `SRV _http._tcp.app 10 1 8000 one.app` are SRV records. With a line `SILENT` the name servers do not answer.
+/// Lines such as `SRV _http._tcp.app 10 1 8000 one.app` are SRV records. A `SILENT` line simulates unresponsive name
+/// servers.
 final class HostsFile: NameLookup {
     private let lines: Monitor<[[String]]>
 
-    /// A file with this text.
     init(text: String) { lines = Monitor(Self.lines(text)) }
 
     /// Changes the file.
@@ -43,7 +43,7 @@ final class HostsFile: NameLookup {
     }
 }
 
-/// An address of this host at which no server answers, reserved as long as this object exists.
+/// A local address with no server, reserved for the lifetime of this object.
 final class DeadAddress {
     private let descriptor: CInt
     private var waiting: [CInt] = []
@@ -53,7 +53,7 @@ final class DeadAddress {
         descriptor = try TestSocket.bind(.ip(host, port: port))
     }
 
-    /// Does not answer connections, like an address behind a firewall.
+    /// Drops connection attempts, like a firewall.
     convenience init(silent host: String, port: Int) throws {
         try self.init(host, port: port)
         guard listen(descriptor, 0) == 0 else { throw WireError.system("listen", errno) }

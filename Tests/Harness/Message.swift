@@ -1,18 +1,18 @@
-/// A request or a response as a test sees it.
+/// A parsed request or response.
 struct Message: Sendable {
     var startLine: String
     var fields: [(name: String, value: String)] = []
     var body: [UInt8] = []
     var trailers: [(name: String, value: String)] = []
 
-    /// The first field of that name, in any case.
+    /// The first value of a header, ignoring the name's case.
     subscript(name: String) -> String? { values(name).first }
 
     func values(_ name: String) -> [String] {
         fields.filter { $0.name.lowercased() == name.lowercased() }.map(\.value)
     }
 
-    /// The pair of a cookie that it sets; nil when it sets none of the name.
+    /// The `name=value` pair of the named Set-Cookie, if any.
     func cookie(_ name: String = "apus-main") -> String? {
         values("set-cookie").first { $0.hasPrefix("\(name)=") }.map { String($0.prefix { $0 != ";" }) }
     }
@@ -38,7 +38,7 @@ extension ByteStream {
         return message
     }
 
-    /// The body that a request's head announces.
+    /// Reads a request body according to its headers.
     func readBody(of message: inout Message) throws {
         if message.isChunked {
             try readChunks(into: &message)

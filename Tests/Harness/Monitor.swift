@@ -21,7 +21,7 @@ final class Monitor<Value: Sendable>: @unchecked Sendable {
         changed.deallocate()
     }
 
-    /// The value now.
+    /// The current value.
     var now: Value { update { $0 } }
 
     /// Changes the value and wakes the threads that wait for it.
@@ -35,11 +35,11 @@ final class Monitor<Value: Sendable>: @unchecked Sendable {
         return try body(&value)
     }
 
-    /// Blocks until the value is as wanted.
+    /// Blocks until the value satisfies the condition.
     ///
     /// - Throws: ``WireError/hang`` after the deadline.
     func wait(_ what: String = "a condition", until isWanted: (Value) -> Bool) throws {
-        // Written through raw memory, since it depends on other imports which module declares the members of timespec.
+        // Use raw memory, because the module that declares timespec's members depends on other imports.
         let deadline = UnsafeMutablePointer<timespec>.allocate(capacity: 1)
         defer { deadline.deallocate() }
         clock_gettime(CLOCK_REALTIME, deadline)

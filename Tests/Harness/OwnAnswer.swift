@@ -1,5 +1,5 @@
 extension Message {
-    /// What is missing or wrong for an answer of the node's own; empty where nothing is.
+    /// The ways in which this differs from the expected locally generated response.
     func faults(asOwn status: Int, _ error: String, closes: Bool = false, hasBody: Bool = true) -> [String] {
         let isRight: KeyValuePairs<String, Bool> = [
             "status \(self.status)": self.status == status,

@@ -1,24 +1,24 @@
 import Glibc
 
-/// A program of the system, such as curl or openssl, that a test runs as a client or a server.
+/// An external program, such as curl or openssl, run as a client or server.
 ///
-/// Its input and output are one socket, so that it can be used like any other stream.
+/// Its stdin and stdout share one socket, so it can be used like any other stream.
 final class Peer: Sendable {
     /// The program's input and output.
     let stream: ByteStream
     private let process: pid_t
     private let status = Monitor<CInt?>(nil)
-    /// More descriptors than the tests have open at a time.
+    /// An upper bound on the descriptors that tests have open.
     private static let descriptorsMax: CInt = 4_096
 
-    /// Starts a program, found by the search path.
+    /// Starts a program found in PATH.
     ///
     /// - Parameters:
-    ///   - words: The program and its arguments.
-    ///   - hearsErrors: Whether its standard error is read with its output.
-    ///   - inherited: A descriptor that it gets as number 3.
-    ///   - environment: Variables besides the search path.
-    /// - Throws: ``WireError`` when it cannot be started.
+    ///   - command: The program and its arguments.
+    ///   - capturesStderr: Whether stderr is merged into the output.
+    ///   - inherited: A descriptor to pass as number 3.
+    ///   - environment: Variables in addition to PATH.
+    /// - Throws: ``WireError`` if the program cannot be started.
     init(
         words: [String],
         hearsErrors: Bool = true,
@@ -43,8 +43,7 @@ final class Peer: Sendable {
             posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
         }
         if let inherited { posix_spawn_file_actions_adddup2(&actions, inherited, 3) }
-        // Closes all descriptors of this process: among them are connections of nodes, whose ends would go unnoticed as long as
-        // the program runs.
+        // Close inherited descriptors, or the child would keep the nodes' connections open.
         for descriptor in (inherited == nil ? 3 : 4)..<min(getdtablesize(), Self.descriptorsMax) {
             posix_spawn_file_actions_addclose(&actions, descriptor)
         }
@@ -62,16 +61,16 @@ final class Peer: Sendable {
 
     deinit { self.stop() }
 
-    /// Reads the rest of its output, and waits for its end.
+    /// Reads the remaining output and waits for the program to exit.
     ///
-    /// - Returns: Its exit status, negative for a signal, and the text.
+    /// - Returns: The exit status (negative for a signal) and the output.
     @discardableResult
     func end() throws -> (status: CInt, text: String) {
         let text = String(decoding: try self.stream.readToEnd(), as: UTF8.self)
         return (self.reap(), text)
     }
 
-    /// Kills it, if it still runs.
+    /// Kills the program if it is still running.
     func stop() {
         guard self.status.now == nil else { return }
         kill(self.process, SIGKILL)
@@ -79,7 +78,6 @@ final class Peer: Sendable {
         self.stream.close()
     }
 
-    /// Sends it a signal.
     func signal(_ number: CInt) { kill(self.process, number) }
 
     private func reap() -> CInt {

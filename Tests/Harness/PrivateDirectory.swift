@@ -10,7 +10,7 @@ struct PrivateDirectory {
         path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// Removes it with what it holds.
+    /// Removes the directory and its files.
     func remove() {
         if let directory = opendir(path) {
             while let entry = readdir(directory) {
@@ -34,10 +34,10 @@ struct PrivateDirectory {
         return "\(path)/\(name)"
     }
 
-    /// The text of one of its files.
+    /// Reads a file in the directory.
     func text(of name: String) throws -> String { try Self.text(at: "\(path)/\(name)") }
 
-    /// The text of any file.
+    /// Reads the file at any path.
     static func text(at path: String) throws -> String {
         let fd = open(path, O_RDONLY)
         guard fd >= 0 else { throw WireError.system("open", errno) }

@@ -1,6 +1,6 @@
-/// Runs a node with one listener `web` that has these routes, and with a pool of one backend for each name.
+/// Runs a node with these routes on listener `web`, and one single-backend pool per name.
 ///
-/// Further keys of the listener and of all pools are written as in a flow mapping, such as `keepalive: 0`.
+/// `listener` and `pool` take extra keys in YAML flow syntax, such as `keepalive: 0`.
 func serve<Result>(
     routes: [String],
     pools: KeyValuePairs<String, Backend>,
@@ -23,7 +23,7 @@ func serve<Result>(
     return try await serve(yaml: yaml, stopping: pools.map(\.value), body)
 }
 
-/// A node behind a node, with HTTP/2 in between.
+/// Runs two chained proxy hops with HTTP/2 between them.
 func serveByTwoNodes<Result>(
     _ backend: Backend,
     _ body: (RunningNode) async throws -> Result

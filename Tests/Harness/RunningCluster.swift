@@ -3,11 +3,11 @@ import Logging
 import Node
 import ServiceLifecycle
 
-/// Nodes of one cluster that run in the test's process, on loopback, at ports that the kernel chooses.
+/// An in-process cluster on ephemeral loopback ports.
 final class RunningCluster: Sendable {
     /// The pools, which all nodes share.
     private let pools: String
-    /// Further keys of their listener, each after a comma.
+    /// Extra listener keys, each preceded by a comma.
     private let listener: String
     private let directory: PrivateDirectory
     private let nodes = Monitor<[RunningNode]>([])
@@ -19,11 +19,10 @@ final class RunningCluster: Sendable {
         self.directory = try PrivateDirectory()
     }
 
-    /// Starts a node that joins the earlier ones, and by default waits until it is ready; a node that has ended can be started
-    /// again.
+    /// Starts or restarts a node that joins the earlier ones, by default waiting until it is ready.
     ///
-    /// The cluster is insecure unless `cluster` has other keys for its section, and `pools` replaces the common pools.
-    /// `hasSocket`: Whether the admin API also listens at ``adminSocket(of:)``.
+    /// `keys` configures the `cluster` section and `pools` overrides the shared pools. With `hasSocket`, the admin API
+    /// also listens at ``adminSocket(of:)``.
     @discardableResult
     func start(
         _ name: String,
@@ -33,7 +32,7 @@ final class RunningCluster: Sendable {
         isAwaited: Bool = true,
         hasSocket: Bool = false
     ) async throws -> RunningNode {
-        // The first node has no member to join, and nobody looks for it.
+        // The first node has no seeds to join.
         let seeds = self.seeds.now.map { "\"\($0)\"" }.joined(separator: ", ")
         let join = seeds.isEmpty ? "join_timeout: 100ms, " : "join: [\(seeds)], "
         let yaml = """
@@ -67,10 +66,9 @@ final class RunningCluster: Sendable {
     }
 }
 
-/// Calls a closure that starts the nodes of a cluster, and stops all of them afterwards.
+/// Runs `body`, which starts the cluster's nodes and may block, then stops them all.
 ///
-/// All nodes have the same `pools` section, with a pool `main`, and a listener `web`, for which `listener` has further keys.
-/// `body` may block.
+/// All nodes share the `pools` section, with a pool `main`, and a listener `web` with the extra keys in `listener`.
 func withCluster<Value>(
     pools: String,
     listener: String = "",
@@ -126,7 +124,7 @@ extension RunningNode {
         }
     }
 
-    /// Asks for the members until they are as wanted.
+    /// Polls the member list until it satisfies the condition.
     func untilMembers(_ what: String, _ isWanted: ([Member]) -> Bool) async throws {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -136,7 +134,7 @@ extension RunningNode {
         }
     }
 
-    /// Waits until exactly these members live.
+    /// Waits until exactly these members are alive.
     func untilLiving(_ names: String...) async throws {
         try await self.untilMembers("\(names)") { members in
             members.filter { $0.state == "alive" }.map(\.name).sorted() == names.sorted()

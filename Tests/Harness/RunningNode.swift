@@ -9,9 +9,9 @@ struct RunningNode: Sendable {
     let node: Node
     /// The configuration that a reload reads; nil stands for an invalid file.
     private let file: Monitor<Configuration?>
-    /// Whether the last reload read the file on a thread that runs no task and no event loop; nil before the first.
+    /// Whether the last reload read the file outside any task or event loop; nil before the first reload.
     let hasReadAside: Monitor<Bool?>
-    /// What it has logged as warnings and errors.
+    /// The warnings and errors logged so far.
     let warnings: Monitor<[String]>
     private let group: ServiceGroup
     private let end: Monitor<End>
@@ -103,13 +103,12 @@ struct RunningNode: Sendable {
     /// Waits until the node is ready.
     func untilReady() async throws { try await node.untilReady() }
 
-    /// Whether it is ready now.
     var isReady: Bool { node.isReady }
 
-    /// Begins to stop the node as a signal would, without waiting.
+    /// Starts a graceful shutdown without waiting for it.
     func beginEnd() async { await group.triggerGracefulShutdown() }
 
-    /// Waits for the node's end.
+    /// Waits for the node to exit.
     func untilEnded() throws {
         try end.wait("the node's end") { if case .running = $0 { false } else { true } }
     }
@@ -129,7 +128,7 @@ struct RunningNode: Sendable {
     /// Reloads over the admin API.
     func postReload() async throws -> Message { try await send("POST", "/v1/reload", "{}") }
 
-    /// Reloads the unchanged configuration, as after a change of a file that it names.
+    /// Reloads the same configuration, as after changing a file that it references.
     func reloadAsItIs() async { await node.reloadConfiguration() }
 
     /// Sends JSON to the admin API.
@@ -188,9 +187,9 @@ struct RunningNode: Sendable {
 /// Why a node did not start.
 struct StartFailure: Error { var text: String }
 
-/// Runs a node with one listener `web` and one pool `main` while `body` is called.
+/// Runs `body` against a node with one listener `web` and one pool `main`.
 ///
-/// Further keys of the listener and of the pool are given as lines, further sections as text.
+/// `listener` and `pool` take extra YAML lines, and `rest` takes extra sections.
 func serve<Result>(
     _ backends: Backend...,
     listener: String = "",
@@ -217,10 +216,10 @@ func serve<Result>(
     return try await serve(yaml: yaml, stopping: backends, body)
 }
 
-/// Runs a node with a configuration while `body` is called, and stops it afterwards.
+/// Runs `body`, which may block, against a node and then stops the node.
 ///
-/// The configuration gets the sections `node`, `drain` and `admin: off` unless it has its own. `hosts`: The host names that the
-/// node can look up; nil for those of the system. `containers`: Plays the engine of the section `docker`. `body` may block.
+/// The sections `node`, `drain` and `admin: off` are added if missing. `hosts` replaces the system resolver, and
+/// `containers` fakes the Docker engine.
 func serve<Result>(
     yaml: String,
     stopping backends: [Backend] = [],
@@ -254,7 +253,7 @@ func configuration(_ yaml: String) throws -> Configuration {
         file: "test.yaml",
         checkRegex: Node.validateRegularExpression
     )
-    // Where several suites share a processor, a client may get it after more than a minute. Tests of timeouts set their own.
+    // When suites share a CPU, a client can be starved for over a minute. Timeout tests set their own values.
     if !text.contains("timeouts") {
         for index in configuration.listeners.indices {
             configuration.listeners[index].timeouts.head = .seconds(600)
@@ -276,8 +275,8 @@ private func run<Result>(
     _ body: (RunningNode) async throws -> Result
 ) async throws -> Result {
     let running = try RunningNode(configuration, hosts: hosts, containers: containers)
-    // A task of its own has no executor of its own: one with a preference may hang when it is cancelled while a sequence
-    // that merges two (swift-async-algorithms 1.1) asks for its next element, as it switches executors under a lock.
+    // Use an unstructured task, which has no executor preference. A task with one can hang if cancelled inside `merge`
+    // (swift-async-algorithms 1.1), which switches executors under a lock.
     let task = Task { await running.run() }
     let result: Swift.Result<Result, any Error>
     do {
@@ -291,7 +290,7 @@ private func run<Result>(
     return try result.get()
 }
 
-/// A node as a service, so that a group around it can end it in an orderly manner.
+/// Wraps a node as a service so that a service group can shut it down gracefully.
 private struct NodeService: Service {
     let node: Node
 

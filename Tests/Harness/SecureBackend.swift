@@ -1,14 +1,16 @@
 import ApusConfiguration
 import Glibc
 
-/// nginx as a backend that speaks TLS; it answers with the connection's number, the name asked for and the client's subject.
+/// An nginx TLS backend that responds with the connection number, SNI name and client certificate subject.
 struct SecureBackend {
     let address: String
     let port: Int
     private let nginx: Peer
     private let directory: PrivateDirectory
 
-    /// Starts it with a certificate; `more` are further directives of its server, `listen` further words of its `listen`.
+    /// Starts nginx.
+    ///
+    /// `more` adds server directives, and `listen` adds parameters to the listen directive.
     init(_ issued: Authority.Issued, _ more: String = "", listen words: String = "") throws {
         // The socket is created here, so that the kernel chooses the port and connections wait until nginx runs.
         let descriptor = try TestSocket.bind(.ip("127.0.0.1", port: 0))

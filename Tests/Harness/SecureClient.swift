@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// A client that speaks TLS by running openssl.
+/// A TLS client backed by `openssl s_client`.
 struct SecureClient {
     let peer: Peer
 
@@ -16,7 +16,7 @@ struct SecureClient {
 
     func response(toHead: Bool = false) throws -> Message { try peer.stream.readResponse(toHead: toHead) }
 
-    /// Sends a request's text and reads its response.
+    /// Sends a raw request and reads its response.
     func exchange(_ request: String) throws -> Message {
         try send(request)
         return try response(toHead: request.hasPrefix("HEAD "))
@@ -26,7 +26,7 @@ struct SecureClient {
 
     func stop() { peer.stop() }
 
-    /// The output of openssl for a connection on which nothing is sent: the certificate, the version, the session.
+    /// The openssl handshake report, with the certificate, version and session.
     static func report(_ port: Int, name: String? = "a.example", _ more: String...) throws -> String {
         let asked = name.map { ["-servername", $0] } ?? ["-noservername"]
         let peer = try Peer(words: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more)
@@ -42,7 +42,7 @@ struct SecureClient {
     }
 }
 
-/// Runs curl with these arguments, and with `--silent`, a time limit and trust in `authority`.
+/// Runs curl with `--silent` and a timeout, trusting `ca`.
 func curl(_ authority: Authority, _ words: String...) throws -> (status: CInt, text: String) {
     try Peer(
         words: ["curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate] + words

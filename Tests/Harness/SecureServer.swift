@@ -1,9 +1,11 @@
-/// A server by `openssl s_server`, for tests of TLS that nginx does not support.
+/// An `openssl s_server` backend, for TLS features that nginx lacks.
 struct SecureServer {
     let address: String
     private let peer: Peer
 
-    /// Starts it in a directory with a certificate; `more` are words of its command line.
+    /// Starts the server in a directory.
+    ///
+    /// `more` adds command-line arguments.
     init(_ issued: Authority.Issued, in directory: PrivateDirectory, _ more: String) throws {
         peer = try Peer(
             "sh",

@@ -1,7 +1,7 @@
 import ApusConfiguration
 
 extension Backend {
-    /// A backend that sends the first line, and answers each line with its name and that line.
+    /// A TCP backend that greets with its name and echoes each line prefixed with that name.
     static func talking(_ name: String) throws -> Backend {
         try Backend { connection in
             try connection.send("\(name)\r\n")
@@ -11,16 +11,16 @@ extension Backend {
 }
 
 extension Client {
-    /// The next line; nil when the other side has ended.
+    /// Reads the next line; nil at EOF.
     func line() throws -> String? { try stream.readLine() }
 
-    /// Sends a line and reads the answer.
+    /// Sends a line and reads the response.
     func say(_ line: String) throws -> String? {
         try send("\(line)\r\n")
         return try self.line()
     }
 
-    /// Whether the connection ends here by a reset.
+    /// Whether the peer resets the connection instead of closing it.
     func isReset() throws -> Bool {
         do {
             _ = try stream.readToEnd()
@@ -31,7 +31,7 @@ extension Client {
     }
 }
 
-/// The configuration of a node with a tcp listener `web`, whose pool `main` has these backends as the file writes them.
+/// The YAML for a TCP listener `web` whose pool `main` has these backends.
 func streamYAML(_ backends: [String], listener: String = "", pool: String = "") -> String {
     """
     listeners:

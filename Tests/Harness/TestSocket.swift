@@ -2,17 +2,17 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// What may go wrong on a connection of a test.
+/// An error on a test connection.
 enum WireError: Error, Equatable {
     /// Nothing happened before the deadline.
     case hang(String)
     /// The stream ended within a message.
     case truncated
-    /// The other side reset the connection.
+    /// The peer reset the connection.
     case reset
     /// This side has already closed the connection.
     case closed
-    /// The received bytes are no HTTP message.
+    /// The received bytes are not a valid HTTP message.
     case malformed(String)
     /// A system call failed.
     case system(String, CInt)
@@ -20,7 +20,9 @@ enum WireError: Error, Equatable {
 
 /// Blocking stream sockets whose calls all have a deadline.
 enum TestSocket {
-    /// The time limit for each step of a test: only for what hangs, since several suites may share a processor.
+    /// The timeout for each test step.
+    ///
+    /// It is generous because suites may share a CPU, and only catches hangs.
     static let deadlineSeconds = 180
 
     static func address(_ endpoint: Endpoint) throws -> SocketAddress {
@@ -83,14 +85,14 @@ enum TestSocket {
         return withUnsafeBytes(of: &storage) { Int($0[2]) << 8 | Int($0[3]) }
     }
 
-    /// Closes with a reset instead of an orderly end.
+    /// Closes with RST instead of FIN.
     static func reset(_ fd: CInt) {
         var option = linger(l_onoff: 1, l_linger: 0)
         setsockopt(fd, SOL_SOCKET, SO_LINGER, &option, socklen_t(MemoryLayout<linger>.size))
         close(fd)
     }
 
-    /// Blocks until the other side of a Unix socket has read all that was sent.
+    /// Blocks until the peer of a Unix socket has read all that was sent.
     static func waitUntilRead(_ fd: CInt) throws {
         let request = UInt(0x5411)
         var unread: CInt = 1

@@ -10,13 +10,13 @@ final class ThreadExecutor: TaskExecutor {
     }
 }
 
-/// Runs `body` on a new thread, without waiting for its end.
+/// Runs `body` on a new detached thread.
 func startThread(_ body: @escaping @Sendable () -> Void) {
     let status = DetachedThread.start(body)
     precondition(status == 0, "no thread: \(status)")
 }
 
-/// Limits how many nodes run at a time, so that the short timeouts under test keep their meaning on a small machine.
+/// Limits how many nodes run concurrently, so that short timeouts stay meaningful on small machines.
 actor Turnstile {
     static let nodes = Turnstile(places: 6)
 

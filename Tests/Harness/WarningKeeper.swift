@@ -1,6 +1,6 @@
 import Logging
 
-/// Keeps the warnings and errors that a node logs.
+/// Records the warnings and errors that a node logs.
 struct WarningKeeper: LogHandler {
     let kept: Monitor<[String]>
     var metadata: Logger.Metadata = [:]

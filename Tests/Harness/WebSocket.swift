@@ -38,9 +38,9 @@ struct WebSocket: Sendable {
         return Request.get(path, (own + fields).joined(separator: "\r\n"))
     }
 
-    /// Reads the answer to a client's request.
+    /// Reads the response to a client's request.
     ///
-    /// - Throws: ``WireError/malformed(_:)`` unless the other side accepts.
+    /// - Throws: ``WireError/malformed(_:)`` unless the peer accepts.
     static func opened(on stream: ByteStream) throws -> WebSocket {
         let answer = try stream.readResponse()
         guard answer.status == 101, answer.values("connection").map({ $0.lowercased() }) == ["upgrade"],
@@ -50,7 +50,7 @@ struct WebSocket: Sendable {
         return WebSocket(stream: stream, isClient: true)
     }
 
-    /// A backend's answer to a request.
+    /// A backend's response to a request.
     static func answer(to request: Message, _ fields: String = "") -> String {
         guard request["upgrade"]?.lowercased() == "websocket", request["connection"]?.lowercased() == "upgrade",
             let key = request["sec-websocket-key"]
@@ -119,7 +119,7 @@ extension Client {
 }
 
 extension BackendConnection {
-    /// Sends every message back until the client closes the WebSocket, which is answered; then the connection may end.
+    /// Echoes every message until the closing handshake.
     func echo() throws {
         let socket = WebSocket(stream: stream, isClient: false)
         while true {
@@ -131,7 +131,7 @@ extension BackendConnection {
 }
 
 extension Backend {
-    /// A backend that accepts WebSockets, sends every message back, and answers other requests with 426.
+    /// A WebSocket echo backend that responds to other requests with 426.
     static func echoing(_ fields: String = "") throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {

@@ -1,24 +1,24 @@
 import ApusConfiguration
 
-/// The keys that the configuration knows, found out from what the parser says of a key that it does not know.
+/// All configuration keys, discovered from the parser's "unknown key" errors.
 ///
-/// So a new key is in every test that begins with this list.
+/// Tests based on this list therefore cover new keys automatically.
 package enum ConfigurationKeys {
-    /// What may stand at a key.
+    /// The values allowed at a key.
     package struct Form: Sendable, Equatable {
-        /// The keys of its own mapping.
+        /// The keys allowed if the value is a mapping.
         package var keys: [String] = []
-        /// The keys of the mappings that belong to names below it, as those of `pools`.
+        /// The keys allowed in each named entry, as in `pools`.
         package var named: [String] = []
-        /// The keys of the mappings in its list.
+        /// The keys allowed in each list element.
         package var listed: [String] = []
-        /// What the parser says that it expects where nothing stands.
+        /// The type that the parser asks for when the value is null.
         var value: Value?
     }
 
-    /// A value that has no keys of the configuration.
+    /// A value type that contains no configuration keys.
     indirect enum Value: Sendable, Equatable {
-        /// A single value that these words describe.
+        /// A scalar, with the parser's description of it.
         case single(String)
         /// A list of such values.
         case list(Value?)
@@ -26,7 +26,7 @@ package enum ConfigurationKeys {
         case names(Value?)
     }
 
-    /// A place in a file: the text before and behind it, its path as errors have it, and that without names and lists' elements.
+    /// A position in a YAML file: the surrounding text, its error path, and that path without names and indices.
     private struct Place {
         var before = ""
         var after = ""
@@ -47,14 +47,14 @@ package enum ConfigurationKeys {
             Self(before: "\(self.before)[", after: "]\(self.after)", path: "\(self.path)[0]", form: self.form)
         }
 
-        /// What belongs to a name here.
+        /// The value of a named entry here.
         var name: Self {
             var place = self.key("name")
             place.form = self.form
             return place
         }
 
-        /// What is wrong with a file that has a text here.
+        /// The errors for a file that has `text` at this position.
         func errors(with text: String) -> [ConfigurationError] {
             ConfigurationKeys.errors(in: "\(self.before)\(text)\(self.after)\n")
         }
@@ -62,10 +62,12 @@ package enum ConfigurationKeys {
 
     private static let unknown = "zzzzqqqq"
 
-    /// Every key with the keys it stands below, without the names that users give and without lists' elements.
+    /// The path of every key, without user-chosen names and list indices.
     package static var paths: Set<String> { Set(self.forms.keys).subtracting([""]) }
 
-    /// By the same paths, what may stand at each key; the whole file is the empty path.
+    /// The schema for each path.
+    ///
+    /// The empty path is the document root.
     package static let forms: [String: Form] = {
         var forms = ["": Form(keys: keys(at: Place()))]
         var open = forms[""]?.keys.map { Place().key($0) } ?? []
@@ -82,7 +84,7 @@ package enum ConfigurationKeys {
         return forms
     }()
 
-    /// The keys of the mapping at a place; none when no mapping with known keys may stand there.
+    /// The known keys of the mapping at a location; empty if no such mapping is allowed.
     private static func keys(at place: Place) -> [String] {
         place.errors(with: "{\(self.unknown): 1}").lazy.compactMap { error in
             guard error.path == Draft.path(place.path, self.unknown),
@@ -92,7 +94,7 @@ package enum ConfigurationKeys {
         }.first ?? []
     }
 
-    /// What is expected at a place; nil where that is a mapping with known keys, or is not said.
+    /// The expected value type; nil if it is unknown or a mapping with known keys.
     private static func value(at place: Place, depth: Int = 0) -> Value? {
         guard depth < 4, let error = place.errors(with: "~").first(where: { $0.path == place.path }) else { return nil }
         switch Wish(error.message) {
@@ -103,7 +105,7 @@ package enum ConfigurationKeys {
         }
     }
 
-    /// The names that `${}` may have in texts that a key takes, which the parser lists when it is asked for another one.
+    /// The template variables allowed at a key, taken from the parser's error for an unknown one.
     static func names(in text: String) -> [String] {
         self.errors(in: text).lazy.map(\.message).compactMap { error in
             error.firstRange(of: "names are ").map { error[$0.upperBound...].split(separator: ", ").map(String.init) }

@@ -1,23 +1,20 @@
-/// A configuration that is being written: a tree whose parts can be replaced, and its text in YAML.
+/// An editable configuration tree that can be serialized as YAML.
 package indirect enum Draft: Sendable, Equatable {
     /// A key with its value.
     package struct Entry: Sendable, Equatable {
-        /// The key.
         package var key: String
-        /// Its value.
         package var value: Draft
     }
 
-    /// A single value as it is written.
+    /// A scalar.
     case text(String)
-    /// The same in quotes, which makes a difference where a number would be meant otherwise.
+    /// A scalar that is always quoted, so that it is not read as a number.
     case quoted(String)
-    /// Elements in their order.
     case list([Draft])
-    /// Keys with their values in their order.
+    /// An ordered mapping.
     case mapping([Entry])
 
-    /// No value, for which the parser says what it expects.
+    /// A null value, which makes the parser report the expected type.
     package static let nothing = Draft.text("~")
 
     /// A mapping of some keys and values.
@@ -25,12 +22,12 @@ package indirect enum Draft: Sendable, Equatable {
         .mapping(entries.map { Entry(key: $0.key, value: $0.value) })
     }
 
-    // MARK: Places
+    // MARK: Paths
 
-    /// How an error names a key of what stands at a path.
+    /// Appends a key to a path, in the format used by errors.
     package static func path(_ path: String, _ key: String) -> String { path.isEmpty ? key : "\(path).\(key)" }
 
-    /// What stands at a path as errors have it; nil when there is nothing.
+    /// The node at an error path, if any.
     package subscript(path: String) -> Draft? {
         var found: Draft?
         _ = self.changed(at: path, from: "") { draft in
@@ -40,7 +37,9 @@ package indirect enum Draft: Sendable, Equatable {
         return found
     }
 
-    /// Replaces what stands at a path, or removes it with its key; false when there is nothing.
+    /// Replaces or removes the node at a path.
+    ///
+    /// Returns false if there is none.
     @discardableResult
     package mutating func change(at path: String, _ body: (Draft) -> Draft?) -> Bool {
         switch self.changed(at: path, from: "", body) {
@@ -51,11 +50,11 @@ package indirect enum Draft: Sendable, Equatable {
         return true
     }
 
-    /// Removes what stands at a path.
+    /// Removes the node at a path.
     @discardableResult
     package mutating func remove(_ path: String) -> Bool { self.change(at: path) { _ in nil } }
 
-    /// Gives the key at a path another name.
+    /// Renames the key at a path.
     package mutating func rename(_ path: String, to name: String) {
         guard let parent = self.parent(of: path) else { return }
         self.change(at: parent) { draft in
@@ -130,13 +129,13 @@ package indirect enum Draft: Sendable, Equatable {
 
     // MARK: Text
 
-    /// The text in YAML, with a line for each key of the file.
+    /// The YAML document, with one line per top-level key.
     package var document: String {
         guard case .mapping(let entries) = self else { return self.yaml }
         return entries.map { "\($0.key): \($0.value.yaml)\n" }.joined()
     }
 
-    /// The text in YAML, in one line.
+    /// The YAML in single-line flow style.
     package var yaml: String {
         switch self {
         case .text(let text): Self.isPlain(text) ? text : Self.quote(text)

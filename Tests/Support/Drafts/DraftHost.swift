@@ -1,26 +1,29 @@
 import ApusConfiguration
 import Glibc
 
-/// What random configurations may name of the host that they are made for, and nothing besides: no other address, file or program.
+/// The only addresses, files and programs that random configurations may refer to.
 package struct DraftHost: Sendable {
     /// Names of listeners.
     package var listeners = ["web", "side"]
-    /// Where listeners are; the kernel chooses their ports.
+    /// The listener addresses, with ephemeral ports.
     package var listening = ["127.0.0.1:0"]
-    /// Addresses of backends that the test plays.
+    /// The addresses of the test's backends.
     package var backends: [String]
-    /// URLs that the test answers.
+    /// The URLs that the test serves.
     package var urls: [String] = []
-    /// Paths of keys that stay out, with all below them.
+    /// The key paths to omit, including everything below them.
     package var without: Set<String> = []
-    /// Durations to choose from, and the shortest that a key takes where it takes none of them.
+    /// The durations to choose from.
     ///
-    /// Nil for all, for tests whose time does not pass by itself: in others a node may wait that long, or check without a pause.
+    /// A key that accepts none of them gets its minimum.
+    ///
+    /// Nil allows any duration and needs a virtual clock; on a real one a node could stall or run checks in a tight
+    /// loop.
     package var durations: [String]?
-    /// A folder that the test has made and removes.
+    /// A directory owned by the test.
     package let folder: String
 
-    /// A host with these backends, whose files are in a folder of the test's.
+    /// Creates the environment and writes its files to the directory.
     package init(backends: [String], folder: String) throws {
         self.backends = backends
         self.folder = folder
@@ -28,7 +31,7 @@ package struct DraftHost: Sendable {
         try self.write("[\(backends.map { "\"\($0)\"" }.joined(separator: ", "))]\n", to: "backends")
     }
 
-    /// The tokens that the host's keys have signed.
+    /// The passwords in the `users` file, by user name.
     package static let passwords = ["u": "p", "v": "q"]
 
     private static let files = [
@@ -51,7 +54,9 @@ package struct DraftHost: Sendable {
         guard fputs(text, file) >= 0 else { throw DraftFailure(text: "\(name): errno \(errno)") }
     }
 
-    /// What is wrong with a file that a configuration names: another one is meant, or none can be.
+    /// Validates a referenced file.
+    ///
+    /// The error names the right file if there is one.
     func problems(of file: ConfiguredFile) -> [FileProblem] {
         if case .passwordHash(let hash) = file { return hash == "{PLAIN}p" ? [] : [FileProblem("must be {PLAIN}p")] }
         let (path, wanted): (String, String?) =
@@ -67,9 +72,8 @@ package struct DraftHost: Sendable {
     }
 }
 
-/// Why no configuration could be made.
+/// The reason no configuration could be generated.
 package struct DraftFailure: Error, CustomStringConvertible {
     let text: String
-    /// The reason.
     package var description: String { self.text }
 }

@@ -1,42 +1,41 @@
 package import ApusConfiguration
 
-/// Writes configurations at random, from the list of all keys that the parser knows.
+/// Generates random configurations from all keys that the parser knows.
 ///
-/// The parser says which kind of value it expects at a key, and what is wrong with the whole. That is corrected until it takes the
-/// whole; what it refuses again and again is removed.
+/// Parser errors guide the repairs until the configuration is valid. Values that are rejected repeatedly are removed.
 package struct DraftMaker {
-    /// A configuration that the parser takes.
+    /// A valid configuration.
     package struct Result: Sendable {
-        /// As it was written.
+        /// The source tree.
         package let draft: Draft
-        /// What the parser made of it.
+        /// The parsed configuration.
         package let configuration: Configuration
     }
 
-    /// How often the parser may find something wrong.
+    /// The maximum number of repair rounds.
     private static let roundsMax = 40
 
     private let host: DraftHost
     private let checkRegex: (String) -> String?
     private var values: DraftValues
     private var draft = Draft.mapping([])
-    /// By the key of a section, the names that it must have.
+    /// The required entry names of each section.
     private var names: [String: [String]] = [:]
-    /// By path, how often the parser has refused what stood there.
+    /// The number of times the parser has rejected each path.
     private var refusals: [String: Int] = [:]
 
+    /// Creates a generator.
+    ///
     /// - Parameters:
-    ///   - host: What configurations may name.
-    ///   - checkRegex: Gives what is wrong with an expression.
+    ///   - host: The resources that configurations may refer to.
+    ///   - checkRegex: Returns the error in a regex, if any.
     package init(host: DraftHost, checkRegex: @escaping (String) -> String?) {
         self.host = host
         self.checkRegex = checkRegex
         self.values = DraftValues(host: host)
     }
 
-    /// A new configuration.
-    ///
-    /// `pools`: Their names.
+    /// Generates a configuration with the named pools.
     package mutating func make(pools: [String] = ["a", "b", "c"], _ maker: inout InputMaker) throws -> Result {
         for _ in 0..<20 {
             self.begin(pools: pools, &maker)
@@ -46,10 +45,10 @@ package struct DraftMaker {
                 return result
             }
         }
-        throw DraftFailure(text: "the parser takes nothing: \(self.draft.yaml)")
+        throw DraftFailure(text: "no valid configuration found: \(self.draft.yaml)")
     }
 
-    // MARK: Growth
+    // MARK: Generation
 
     private mutating func begin(pools: [String], _ maker: inout InputMaker) {
         self.refusals = [:]
@@ -74,9 +73,7 @@ package struct DraftMaker {
         )
     }
 
-    /// Something below a key, without the values of single keys.
-    ///
-    /// `form`: The key's path as ``ConfigurationKeys`` has it.
+    /// Generates the subtree for a key, given its ``ConfigurationKeys`` path.
     private func grown(_ form: String, _ maker: inout InputMaker) -> Draft {
         if let names = self.names[form] { return self.mapping(of: names, at: form, &maker) }
         guard let known = ConfigurationKeys.forms[form] else { return .nothing }
@@ -92,7 +89,7 @@ package struct DraftMaker {
         return ways.isEmpty ? .nothing : maker.element(ways)(&maker)
     }
 
-    /// A value without keys of the configuration.
+    /// Generates a value that contains no configuration keys.
     private func written(_ value: ConfigurationKeys.Value?, at form: String, _ maker: inout InputMaker) -> Draft {
         switch value {
         case .single(let words): self.values.value(for: words, at: form, &maker) ?? .nothing
@@ -114,7 +111,7 @@ package struct DraftMaker {
     /// A mapping with some of these keys.
     private func section(_ keys: [String], _ form: String, _ maker: inout InputMaker) -> Draft {
         let keys = keys.filter { !self.host.without.contains(Draft.path(form, $0)) }
-        // Of many keys a few mostly, so that what one does is not hidden by the others; else many, which have to get on together.
+        // Usually pick few keys, so that they do not mask each other. Sometimes pick many, to test their interaction.
         let share = keys.count < 5 ? 60 : maker.chance(60) ? max(15, 400 / keys.count) : 40
         return .mapping(
             keys.filter {
@@ -126,7 +123,7 @@ package struct DraftMaker {
 
     // MARK: Correction
 
-    /// Corrects the draft until the parser takes it; nil when it does not.
+    /// Repairs the draft until it parses; nil if it never does.
     private mutating func corrected(_ maker: inout InputMaker) -> Result? {
         for _ in 0..<Self.roundsMax {
             do throws(ConfigurationErrors) {
@@ -139,7 +136,7 @@ package struct DraftMaker {
                 return Result(draft: self.draft, configuration: configuration)
             } catch {
                 var seen: Set<String> = []
-                // From the end, since removing an element changes the paths of those behind it.
+                // Go backwards, because removing an element changes the paths of later ones.
                 for error in error.errors.reversed() where seen.insert(error.path).inserted {
                     self.correct(error.path, Wish(error.message), &maker)
                 }
@@ -152,7 +149,7 @@ package struct DraftMaker {
         let count = self.refusals[path, default: 0] + 1
         self.refusals[path] = count
         guard count < 3 || count == 3 && maker.chance(30) else {
-            // Where a key that is required cannot be had, what needs it goes.
+            // If a required key cannot be satisfied, remove its parent.
             self.refusals[path] = 0
             let parent = path.lastIndex(of: ".").map { String(path[..<$0]) } ?? ""
             self.remove(self.draft[path] == nil ? parent : path, &maker)
@@ -189,7 +186,7 @@ package struct DraftMaker {
         }
     }
 
-    /// A key of another kind of listener or check, of which there are others.
+    /// Replaces a key that belongs to another kind of listener or check.
     private mutating func replaceKey(_ path: String, by keys: [String], _ maker: inout InputMaker) {
         let parent = self.draft.parent(of: path) ?? ""
         let form = Self.form(of: parent)
@@ -210,7 +207,7 @@ package struct DraftMaker {
         for key in keys where key != kept { self.draft.remove(Draft.path(path, key)) }
     }
 
-    /// Gives a route a condition, of which it has none.
+    /// Adds a condition to an unconditional route.
     private mutating func addCondition(_ path: String, _ maker: inout InputMaker) {
         self.draft.remove(path)
         self.add(path, &maker)
@@ -231,8 +228,8 @@ package struct DraftMaker {
         }
     }
 
-    /// Changes what is wrong for a reason that tells no other value: a mapping gets another key, or loses one; all else gets another
-    /// name or value, or is removed.
+    /// Handles an error that suggests no value: adds or removes a key of a mapping, or renames or removes any other
+    /// node.
     private mutating func replace(_ path: String, _ message: String, _ maker: inout InputMaker) {
         guard case .mapping(let entries)? = self.draft[path] else {
             if maker.chance(50), case .text(let name) = self.values.value(for: message, at: path, &maker) {
@@ -258,7 +255,7 @@ package struct DraftMaker {
         }
     }
 
-    /// Removes a part of the draft; what has to be there is written anew.
+    /// Removes a node, or regenerates it if it is required.
     private mutating func remove(_ path: String, _ maker: inout InputMaker) {
         let parts = path.split(separator: ".").map(String.init)
         guard parts.count <= 2, let names = self.names[parts.first ?? ""], names.contains(parts.last ?? "") else {
@@ -270,12 +267,12 @@ package struct DraftMaker {
         self.draft.change(at: path) { _ in section }
     }
 
-    /// The path of a key without names and places in lists, as ``ConfigurationKeys`` has it.
+    /// Strips names and list indices from a path to get its ``ConfigurationKeys`` form.
     package static func form(of path: String) -> String {
         var form = ""
         for part in path.replacing(#/\[\d+\]/#, with: "").split(separator: ".") {
             let next = Draft.path(form, String(part))
-            // What is no known key is a name.
+            // Any segment that is not a known key is a name.
             if ConfigurationKeys.forms[next] != nil { form = next }
         }
         return form

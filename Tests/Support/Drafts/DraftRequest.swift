@@ -2,28 +2,24 @@ package import ApusConfiguration
 import Base
 import HTTPWire
 
-/// A request that aims at what a configuration has.
+/// A random request aimed at a configuration's routes.
 package struct DraftRequest: Sendable {
-    /// A field's name and value.
     package typealias Field = (name: String, value: String)
 
-    /// Its method.
     package var method = "GET"
     /// Path and query.
     package var target = "/"
-    /// The host that it asks for.
     package var host = "a.test"
-    /// All fields but those that the two versions of HTTP have in different forms.
+    /// The headers that are the same in HTTP/1.1 and HTTP/2.
     package var fields: [Field] = []
-    /// Its body; nil for none.
     package var body: String?
-    /// The protocol that it asks to change to.
+    /// The requested upgrade protocol, if any.
     package var upgrade: String?
 
     private var query: [String] = []
     private var cookies: [String] = []
 
-    /// A request for one of a listener's routes, to which it fits mostly.
+    /// Generates a request that usually matches one of the listener's routes.
     package init(for listener: Listener, _ maker: inout InputMaker) {
         self.target = Words.path(&maker)
         self.host = maker.element(Words.hosts)
@@ -35,7 +31,7 @@ package struct DraftRequest: Sendable {
         self.addOthers(&maker)
         if !self.query.isEmpty { self.target += "?\(self.query.joined(separator: "&"))" }
         if !self.cookies.isEmpty { self.fields.append(("cookie", self.cookies.joined(separator: "; "))) }
-        // What is no visible ASCII is no part of a request's first line.
+        // Percent-encode everything except visible ASCII.
         self.target = self.target.utf8.reduce(into: "") { text, byte in
             text +=
                 (0x21...0x7E).contains(byte)
@@ -72,7 +68,7 @@ package struct DraftRequest: Sendable {
         if let body = match.body { self.fit(body, &maker) }
     }
 
-    /// A text for which a condition holds; nil where nothing may be there.
+    /// A value that satisfies a condition; nil if it must be absent.
     private static func text(_ value: Route.Value, _ maker: inout InputMaker) -> String? {
         switch value {
         case .exact(let text): text
@@ -106,7 +102,7 @@ package struct DraftRequest: Sendable {
 
     // MARK: The client
 
-    /// Shows a password that is mostly right.
+    /// Adds Basic credentials, which are usually correct.
     private mutating func prove(_ route: Route, _ maker: inout InputMaker) {
         guard case .password(let passwords)? = route.authentication else { return }
         let known = passwords.file == nil ? passwords.users.mapValues { _ in "p" } : DraftHost.passwords
@@ -121,7 +117,7 @@ package struct DraftRequest: Sendable {
         self.upgrade = maker.element(upgrades)
     }
 
-    /// Adds what many requests have, and what few have.
+    /// Adds a random mix of common and rare features.
     private mutating func addOthers(_ maker: inout InputMaker) {
         if maker.chance(30) {
             self.fields.append(
@@ -149,7 +145,7 @@ package struct DraftRequest: Sendable {
 
     // MARK: On the wire
 
-    /// The fields of the request as HTTP/2 has it.
+    /// The request's HTTP/2 header section.
     package var section: Fields {
         var fields = Fields([
             (":method", self.method), (":scheme", "http"), (":authority", self.host), (":path", self.target),
@@ -158,7 +154,7 @@ package struct DraftRequest: Sendable {
         return fields
     }
 
-    /// The request as HTTP/1.1 has it.
+    /// The request serialized as HTTP/1.1.
     package func text(isChunked: Bool) -> String {
         var text = "\(self.method) \(self.target) HTTP/1.1\r\nHost: \(self.host)\r\n"
         for field in self.fields { text += "\(field.name): \(field.value)\r\n" }

@@ -1,12 +1,10 @@
-/// Values for what the parser says that it expects: valid ones mostly, and often those at a limit.
+/// Generates values of the type that the parser expects: mostly valid, and often at a boundary.
 struct DraftValues {
     let host: DraftHost
-    /// Names of the configuration's maps, which texts may name.
+    /// The maps that templates may reference.
     var maps: [String] = []
 
-    /// A value that the words of an error describe; nil where the host has none.
-    ///
-    /// `path`: Where it stands.
+    /// A value for `path` that fits an error's description; nil if the environment has none.
     func value(for words: String, at path: String, _ maker: inout InputMaker) -> Draft? {
         if words.hasPrefix("/") || words.hasPrefix("{") { return .text(words) }
         if let known = Self.kinds.first(where: { words.contains($0.sign) }) {
@@ -20,7 +18,9 @@ struct DraftValues {
 
     // MARK: Kinds
 
-    /// By the words that tell a kind of value, how one is made; the first that fits is taken.
+    /// Value generators, keyed by a phrase in the error message.
+    ///
+    /// The first match is used.
     private static let kinds: [(sign: String, make: @Sendable (Self, inout InputMaker) -> String?)] = [
         ("the absolute path of a program", { _, _ in "/bin/true" }),
         ("the absolute path of", { $0.file(&$1) }),
@@ -58,7 +58,9 @@ struct DraftValues {
         ("an email address", { _, _ in "a@a.test" }),
     ]
 
-    /// A file of the host, or one that is not there yet; which one is meant is found out when it is read.
+    /// An existing or new file.
+    ///
+    /// Validation later reports which one is needed.
     private func file(_ maker: inout InputMaker) -> String {
         "\(self.host.folder)/\(maker.element(["page.html", "page.json", "page.txt", "exact", "new"]))"
     }
@@ -67,14 +69,14 @@ struct DraftValues {
         maker.chance(40) ? "/\(self.template(&maker))" : Words.path(&maker)
     }
 
-    /// Text for whatever takes any.
+    /// An arbitrary string.
     func text(_ maker: inout InputMaker) -> String {
         maker.chance(45) ? self.template(&maker) : maker.element(Words.values + Words.segments)
     }
 
-    // MARK: Values of the request
+    // MARK: Request variables
 
-    /// What `${}` may name in routes, and in lines of the access log.
+    /// The template variables allowed in routes and in the access log.
     private static let names = ConfigurationKeys.names(in: #"{maps: {m: {key: "${zzzzqqqq}"}}}"#)
     private static let logNames = ConfigurationKeys.names(in: #"{log: {access: {to: "off", format: "${zzzzqqqq}"}}}"#)
 
@@ -82,7 +84,7 @@ struct DraftValues {
 
     private func logTemplate(_ maker: inout InputMaker) -> String { self.template(of: Self.logNames, &maker) }
 
-    /// A text with one or more names in `${}`, some with a text for what the request has not.
+    /// A template with one or more variables, some with defaults.
     private func template(of names: [String], _ maker: inout InputMaker) -> String {
         (0...maker.below(3)).map { _ in
             let literal = maker.chance(40) ? maker.element(["-", "/", ".", "a"]) : ""
@@ -99,10 +101,10 @@ struct DraftValues {
 
     // MARK: Numbers and words
 
-    /// A number, a duration or a size between the limits that some words name, which often is one of the limits; else nil.
+    /// A number, duration or size within the described range, often at a boundary; nil for other types.
     private func number(_ words: String, _ maker: inout InputMaker) -> String? {
         if words.hasPrefix("a duration") {
-            // The last is beyond all limits, which the parser names then.
+            // The last value exceeds every limit, which makes the parser report the range.
             return maker.element(self.host.durations ?? ["10ms", "100ms", "1s", "5s", "1m", "0", "1h", "99999d"])
         }
         if words.hasPrefix("a size") {
@@ -114,15 +116,13 @@ struct DraftValues {
         else { return nil }
         let (least, most) = ("\(low)\(match.2)", "\(high)\(match.4)")
         if self.host.durations != nil, ["ms", "s", "m", "h", "d"].contains(match.4) { return least }
-        // Of shares, what the smallest do is hardly ever seen.
+        // Small percentages rarely have a visible effect.
         if high == 100, match.4.isEmpty { return maker.element(["\(low)", "50", "100", "100"]) }
         guard match.2.isEmpty, match.4.isEmpty, maker.chance(60) else { return maker.element([least, least, most]) }
         return "\(low + maker.below(min(high - low, 10) + 1))"
     }
 
-    /// The words that may be meant: the choices of `a, b or c`, or what follows `such as`.
-    ///
-    /// Nothing that could be the address of something.
+    /// The values suggested by `a, b or c` or `such as`, excluding anything that could be an address.
     private static func examples(of words: String) -> [String] {
         let list = words.firstRange(of: "such as ").map { words[$0.upperBound...] } ?? words[...]
         let parts = list.replacing(" or ", with: ", ").split(separator: ", ").map { $0.filter { $0 != "\"" } }

@@ -1,6 +1,6 @@
-/// Regular expressions at random, and texts that match them.
+/// Generates random regexes and strings that match them.
 package enum Expressions {
-    /// An expression for a path, in which groups may take no part in a match.
+    /// A path regex, which may have optional groups.
     static func path(_ maker: inout InputMaker) -> String {
         (0...maker.below(3)).map { _ in
             let part = "/" + self.part(&maker)
@@ -8,7 +8,7 @@ package enum Expressions {
         }.joined()
     }
 
-    /// An expression for any other value.
+    /// A regex for any other value.
     static func value(_ maker: inout InputMaker) -> String {
         maker.chance(20) ? "(?i)\(self.part(&maker))" : self.part(&maker) + (maker.chance(30) ? self.part(&maker) : "")
     }
@@ -23,7 +23,9 @@ package enum Expressions {
         ])
     }
 
-    /// A text that matches an expression of the kinds above; of another one, the text as far as it is understood.
+    /// A string that matches a generated regex.
+    ///
+    /// Other regexes are handled on a best-effort basis.
     package static func match(_ expression: String, _ maker: inout InputMaker) -> String {
         var rest = expression.replacing("(?i)", with: "")[...]
         return self.alternatives(&rest, &maker)

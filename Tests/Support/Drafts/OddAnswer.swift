@@ -1,29 +1,27 @@
-/// What a backend sends in answer to a request: what is usual mostly, and what backends send that are wrong, slow or surprising.
+/// A random backend response: usually normal, but sometimes invalid, slow or unusual.
 package struct OddAnswer {
-    /// What becomes of the backend's connection behind the answer.
+    /// The fate of the connection after the response.
     package enum End: Sendable {
-        /// It stays.
+        /// The connection stays open.
         case kept
-        /// It stays, and no more comes of an answer that is not complete.
+        /// The connection stays open, but the response is never completed.
         case silent
-        /// The backend ends it.
+        /// The backend closes the connection.
         case closed
-        /// It breaks.
+        /// The connection is reset.
         case reset
     }
 
-    /// Pieces, between which time may pass.
+    /// The response in chunks, with possible delays between them.
     package var pieces: [String]
-    /// What becomes of the connection.
     package var end = End.kept
 
-    /// An answer of some pieces.
     package init(pieces: [String], end: End = .kept) {
         self.pieces = pieces
         self.end = end
     }
 
-    /// An answer that is whole and ends nothing.
+    /// A complete keep-alive response.
     package static func plain(to method: String) -> Self {
         Self(pieces: ["HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\(method == "HEAD" ? "" : "ok")"])
     }
@@ -38,7 +36,6 @@ package struct OddAnswer {
         "x-b: \(String(repeating: "b", count: 5_000))\r\n",
     ]
 
-    /// An answer at random.
     package static func made(to method: String, _ maker: inout InputMaker) -> Self {
         let status =
             maker.chance(75)

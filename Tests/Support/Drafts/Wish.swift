@@ -1,22 +1,22 @@
-/// What an error of the parser asks for.
+/// The repair that a parser error suggests.
 enum Wish: Equatable {
-    /// A mapping with some of these keys, or one of them in the place of an unknown key.
+    /// Use a mapping with these keys, or replace an unknown key with one of them.
     case keys([String], isUnknown: Bool)
-    /// A mapping whose keys are names of the writer's choice.
+    /// Use a mapping with user-chosen names as keys.
     case names
-    /// A list.
+    /// Use a list.
     case list
-    /// A single value that these words describe.
+    /// Use a scalar that fits this description.
     case value(String)
-    /// The key, which is missing.
+    /// Add the missing key.
     case key
-    /// Only one of these keys.
+    /// Keep only one of these keys.
     case one(of: [String])
-    /// A condition for the route at this path, behind which others stand that would have no turn.
+    /// Add a condition to the route at this path, which shadows later routes.
     case condition(String)
-    /// Nothing.
+    /// Remove the value.
     case none
-    /// Anything else.
+    /// An unrecognized error.
     case other(String)
 
     init(_ message: String) {

@@ -1,20 +1,20 @@
-/// The few words of which paths, names and values are made, in configurations and in requests: so they meet.
+/// A small vocabulary shared by random configurations and requests, so that they often match.
 package enum Words {
     /// Segments of paths.
     package static let segments = ["a", "b", "api", "v1", "shop"]
-    /// Hosts that requests ask for; nobody looks them up.
+    /// Request hosts, which are never resolved.
     package static let hosts = ["a.test", "b.test", "www.a.test"]
-    /// Names of header fields, cookies and parameters.
+    /// Names of headers, cookies and parameters.
     package static let names = ["x-a", "x-b", "user", "accept", "cookie", "origin", "cache-control"]
-    /// Values of all these.
+    /// Values of headers, cookies and parameters.
     package static let values = ["a", "b", "1", "yes", "a b", "x/y", "%2e", "é", ""]
-    /// Keys of mappings in which any of the above may be looked up, or a class of them.
+    /// Mapping keys that match the values above, or classes of them.
     static let keys =
         Words.names + Words.hosts + [
             "/a", "/api", "503", "404", "5xx", "4xx", "192.0.2.0/24", "unix", "a", "b", "u", "*.test",
         ]
 
-    /// A path.
+    /// A random path.
     package static func path(_ maker: inout InputMaker) -> String {
         maker.chance(10) ? "/" : (0...maker.below(3)).map { _ in "/" + maker.element(self.segments) }.joined()
     }

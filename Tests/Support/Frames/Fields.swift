@@ -1,8 +1,10 @@
 import CNGHTTP2
 
-/// The fields of a section, in their order.
+/// An ordered list of HTTP/2 headers.
 package struct Fields: Sendable, Equatable, Sequence, ExpressibleByDictionaryLiteral {
-    /// One field; text that is no UTF-8 is taken for ISO 8859-1.
+    /// One header.
+    ///
+    /// Invalid UTF-8 is decoded as ISO 8859-1.
     package struct Field: Sendable, Equatable {
         package var name: String
         package var value: String
@@ -10,33 +12,29 @@ package struct Fields: Sendable, Equatable, Sequence, ExpressibleByDictionaryLit
 
     private var fields: [Field] = []
 
-    /// A section of names and values.
     package init(_ fields: [(String, String)] = []) {
         self.fields = fields.map { Field(name: $0.0, value: $0.1) }
     }
 
     package init(dictionaryLiteral elements: (String, String)...) { self.init(elements) }
 
-    /// How many there are.
     package var count: Int { self.fields.count }
 
     package func makeIterator() -> IndexingIterator<[Field]> { self.fields.makeIterator() }
 
-    /// The value of the first field of a name.
+    /// The first value of the named header.
     package func first(name: String) -> String? { self.fields.first { $0.name == name }?.value }
 
-    /// Whether there is a field of a name.
     package func contains(name: String) -> Bool { self.first(name: name) != nil }
 
-    /// Appends a field.
     package mutating func add(name: String, value: String) { self.fields.append(Field(name: name, value: value)) }
 
-    /// The section as a block without any compression (RFC 7541 section 6.2.2).
+    /// The uncompressed HPACK block (RFC 7541 section 6.2.2).
     package var block: [UInt8] {
         self.fields.flatMap { [0] + Self.text(Array($0.name.utf8)) + Self.text(Array($0.value.utf8)) }
     }
 
-    /// A text with its length before it (RFC 7541 sections 5.1 and 5.2).
+    /// An HPACK string literal (RFC 7541 sections 5.1 and 5.2).
     package static func text(_ bytes: [UInt8]) -> [UInt8] {
         guard bytes.count >= 127 else { return [UInt8(bytes.count)] + bytes }
         var (length, rest) = ([UInt8(127)], bytes.count - 127)
@@ -48,13 +46,13 @@ package struct Fields: Sendable, Equatable, Sequence, ExpressibleByDictionaryLit
     }
 }
 
-/// Reads the blocks of one direction of a connection.
+/// Decodes the header blocks of one direction of a connection.
 package final class FieldDecoder {
-    /// The bytes are no valid block of fields.
+    /// The header block is invalid.
     package struct Failure: Error {}
 
     private var inflater: OpaquePointer?
-    /// Names of all fields that came marked as never to be put into a table.
+    /// The names of all headers received as never-indexed.
     package private(set) var secretNames: [String] = []
 
     /// A decoder for the first block of a connection.
@@ -62,10 +60,10 @@ package final class FieldDecoder {
 
     deinit { nghttp2_hd_inflate_del(self.inflater) }
 
-    /// Notes that the other side knows of another size of the table, so that it has to tell the one that it uses.
+    /// Applies a new table size limit, after which the encoder must signal its table size.
     package func limitTable(to size: Int) { nghttp2_hd_inflate_change_table_size(self.inflater, size) }
 
-    /// The fields of a whole block.
+    /// Decodes a complete header block.
     package func decode(_ block: [UInt8]) throws -> Fields {
         var fields = Fields()
         var rest = block[...]

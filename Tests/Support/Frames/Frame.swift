@@ -1,6 +1,6 @@
-/// Any frame of HTTP/2 (RFC 9113 section 4.1), valid or not.
+/// A raw HTTP/2 frame (RFC 9113 section 4.1), which need not be valid.
 package struct Frame: Sendable, Equatable {
-    /// The types that tests name.
+    /// The frame types used in tests.
     package enum Kind {
         package static let data: UInt8 = 0
         package static let headers: UInt8 = 1
@@ -50,12 +50,12 @@ package struct Frame: Sendable, Equatable {
         Self.number(self.payload.count, 3) + [self.type, self.flags] + Self.number(self.stream, 4) + self.payload
     }
 
-    /// The number in four bytes of the payload; -1 when the payload is too short.
+    /// Reads a 32-bit integer from the payload; -1 if it is too short.
     package func number(at offset: Int = 0) -> Int {
         self.payload.count < offset + 4 ? -1 : self.payload[offset..<(offset + 4)].reduce(0) { $0 << 8 | Int($1) }
     }
 
-    /// A number in this many bytes.
+    /// Encodes a big-endian integer in `count` bytes.
     package static func number(_ value: Int, _ count: Int) -> [UInt8] {
         (0..<count).map { UInt8(truncatingIfNeeded: value >> (8 * (count - 1 - $0))) }
     }

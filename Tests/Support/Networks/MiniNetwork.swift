@@ -1,7 +1,7 @@
 import Base
 package import Gossip
 
-/// A few machines on a virtual clock and network, for tests that need several of them.
+/// Runs several gossip state machines on a virtual clock and network.
 package struct MiniNetwork {
     private struct Happening {
         var at: Duration
@@ -17,39 +17,37 @@ package struct MiniNetwork {
         case request([UInt8], from: Int, id: UInt64)
     }
 
-    /// One machine and what it published.
+    /// One state machine and its recorded output.
     package struct Node {
-        /// The machine.
         package var machine: GossipMachine
-        /// Who it is.
         package var identity: MemberIdentity
-        /// Where it sends from.
+        /// The node's source address.
         package var address: PeerAddress
-        /// The members as it published them last.
+        /// The most recently published cluster view.
         package var view: ClusterView?
-        /// What others told of their requests, by member.
+        /// The in-flight request counts received, by member.
         package var loads: [MemberIdentity: [BackendKey: UInt32]] = [:]
-        /// What others told of backends, by member.
+        /// The backend health reports received, by member.
         package var opinions: [MemberIdentity: [BackendKey: Opinion]] = [:]
-        /// Whether it runs.
+        /// Whether the node is running.
         package var isUp = true
-        /// It does nothing before.
+        /// The node processes nothing until this time.
         package var isPausedUntil = Duration.zero
-        /// Whether it said that it joined.
+        /// Whether the node has reported joining.
         package var isJoined = false
-        /// The load that it reports.
+        /// The load that the node reports.
         package var report = LoadReport()
-        /// All that it noted.
+        /// All notes that the node emitted.
         package var notes: [GossipNote] = []
-        /// Its effects that end or begin something, in their order.
+        /// The node's lifecycle effects, in order.
         package var effects: [GossipEffect] = []
-        /// The decisions that it had kept last.
+        /// The most recently persisted overrides.
         package var kept: [Decision] = []
-        /// The backends that were added, as it published them last.
+        /// The added backends in the latest view.
         package var additions: [Decision] { (view?.decisions ?? []).filter { $0.kind == .addition } }
-        /// What its surveys of paths found.
+        /// The results of the node's network path surveys.
         package var findings: [PathFindings] = []
-        /// The number of the alarm that counts.
+        /// The generation of the active timer.
         fileprivate var wake = 0
     }
 
@@ -57,21 +55,21 @@ package struct MiniNetwork {
     package private(set) var now = Duration.zero
     /// The machines, in the order in which they were added.
     package var nodes: [Node] = []
-    /// The share of packets that are lost.
+    /// The fraction of packets lost.
     package var loss = 0.0
     /// Whether packets from one to another are dropped.
     package var isUDPBlocked: (Int, Int) -> Bool = { _, _ in false }
     /// Whether connections from one to another fail.
     package var isTCPBlocked: (Int, Int) -> Bool = { _, _ in false }
-    /// The most bytes of a payload that get from one node to another.
+    /// The maximum payload size between two nodes.
     package var payloadMax: (Int, Int) -> Int = { _, _ in .max }
     /// Packets that were sent.
     package var packets = 0
-    /// Bytes of their payloads.
+    /// The total payload bytes sent.
     package var bytes = 0
-    /// Packets that each one sent.
+    /// The number of packets sent, by node.
     package var sentBy: [Int: Int] = [:]
-    /// The time between two reports of load to a machine; nil for none.
+    /// The interval between load reports; nil disables them.
     package var loadInterval: Duration? = .milliseconds(100)
     private var queue: [Happening] = []
     private var places: [PeerAddress: [Int]] = [:]
@@ -79,12 +77,12 @@ package struct MiniNetwork {
     private var random: SeededGenerator
     private let wallStart: UInt64 = 1_700_000_000_000
 
-    /// A network without machines, whose delays and losses a seed decides.
+    /// Creates an empty network whose delays and losses are determined by `seed`.
     package init(seed: UInt64) {
         random = SeededGenerator(seed: seed)
     }
 
-    /// Where the machine of a number is, unless told otherwise.
+    /// The default address of the node at `index`.
     package static func address(_ index: Int) -> PeerAddress {
         PeerAddress(bytes: [10, 0, UInt8(index / 250), UInt8(index % 250 + 1)], port: 7_946) ?? address(index)
     }
@@ -122,7 +120,7 @@ package struct MiniNetwork {
         return wallStart + UInt64(seconds) * 1_000 + UInt64(attoseconds / 1_000_000_000_000_000)
     }
 
-    /// Lets time pass.
+    /// Advances the virtual clock.
     package mutating func run(for duration: Duration) {
         let end = now + duration
         while let next = queue.first, next.at <= end {
@@ -133,7 +131,7 @@ package struct MiniNetwork {
         now = end
     }
 
-    /// Lets time pass until a condition holds; returns how long that took, or nil.
+    /// Runs until a condition holds and returns the elapsed time; nil on timeout.
     package mutating func run(atMost duration: Duration, until isSo: (MiniNetwork) -> Bool) -> Duration? {
         let start = now
         while now - start < duration {
@@ -143,7 +141,7 @@ package struct MiniNetwork {
         return isSo(self) ? now - start : nil
     }
 
-    /// Gives a machine an event now, or when its pause ends.
+    /// Delivers an event now, or when the node's pause ends.
     package mutating func deliver(_ event: GossipEvent, to index: Int) {
         guard nodes[index].isUp else { return }
         if nodes[index].isPausedUntil > now { return push(at: nodes[index].isPausedUntil, index, .event(event)) }
@@ -223,7 +221,9 @@ package struct MiniNetwork {
         }
     }
 
-    /// Gives a node other addresses in place of its present ones; it sends from the first.
+    /// Replaces a node's addresses.
+    ///
+    /// The first becomes its source address.
     package mutating func move(_ index: Int, to addresses: [PeerAddress]) {
         for place in places.keys { places[place]?.removeAll { $0 == index } }
         for address in addresses { places[address, default: []].append(index) }

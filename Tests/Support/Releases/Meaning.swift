@@ -1,9 +1,9 @@
-/// Describes values by lines that stay the same over most changes of the code: `pools[web].timeouts.connect: 2.0 seconds`.
+/// Flattens values into stable lines such as `pools[web].timeouts.connect: 2.0 seconds`.
 ///
-/// The paths consist of the names of properties and cases. Whoever renames one of these renames it in the recorded lines too, and
-/// leaves the text after the colon as it is.
+/// Paths consist of property and case names. When renaming one, update the recorded paths too, but not the text after
+/// the colon.
 package enum Meaning {
-    /// A line for each part of a value that has no parts itself.
+    /// One line per leaf value.
     package static func lines(of value: Any, at path: String) -> [String] {
         if let duration = value as? Duration { return ["\(path): \(duration)"] }
         if let text = value as? String { return ["\(path): \(text.debugDescription)"] }
@@ -15,7 +15,7 @@ package enum Meaning {
         guard !mirror.children.isEmpty else { return ["\(path): \(value)"] }
         return mirror.children.flatMap { label, value in
             let kind = String(describing: type(of: value))
-            // The options of routes and pools count as their own properties.
+            // Treat the options of routes and pools as direct properties.
             if kind.hasPrefix("CopyOnWrite<"), let options = Mirror(reflecting: value).descendant("box", "value") {
                 return self.lines(of: options, at: path)
             }
@@ -25,13 +25,13 @@ package enum Meaning {
             guard kind.hasPrefix("Boxed<") else {
                 return self.lines(of: value, at: "\(path).\(label ?? "")")
             }
-            // Such a property is stored under its name with an underscore before it.
+            // A wrapped property is stored under its name with a leading underscore.
             let boxed = Mirror(reflecting: value).descendant("box", "some", "value")
             return self.lines(of: boxed as Any, at: "\(path).\(label?.dropFirst() ?? "")")
         }
     }
 
-    /// One line for a list of single values; else one for their number, and those of each.
+    /// One line for a list of scalars; otherwise a count line followed by each element's lines.
     private static func lines(ofList values: [Any], at path: String) -> [String] {
         let single = values.map { self.lines(of: $0, at: "") }.filter { $0.count == 1 && $0[0].hasPrefix(": ") }
         guard single.count < values.count else {

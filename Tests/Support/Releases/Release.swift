@@ -1,6 +1,8 @@
 import FoundationEssentials
 
-/// A released program; `Tests/Releases` has a folder with what it wrote, which later programs must understand alike.
+/// A past release whose output is recorded in `Tests/Releases`.
+///
+/// Later versions must interpret it the same way.
 package enum Release: String, Sendable, CaseIterable {
     /// The first release.
     case a74541a
@@ -10,18 +12,18 @@ package enum Release: String, Sendable, CaseIterable {
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]
 
-    /// The path of one of its files.
+    /// The path of a recorded file.
     package func path(of file: String) -> String {
         let folder = URL(filePath: #filePath).deletingLastPathComponent()
         return folder.appending(path: "../../Releases/\(self.rawValue)/\(file)").standardized.path
     }
 
-    /// The text of one of its files.
+    /// The contents of a recorded file.
     package func text(of file: String) throws -> String {
         try String(contentsOfFile: self.path(of: file), encoding: .utf8)
     }
 
-    /// The lines of one of its files.
+    /// The lines of a recorded file.
     package func lines(of file: String) throws -> [String] {
         try self.text(of: file).split(separator: "\n").map(String.init)
     }
@@ -34,7 +36,7 @@ package enum Release: String, Sendable, CaseIterable {
         try (lines.joined(separator: "\n") + "\n").write(toFile: self.path(of: file), atomically: true, encoding: .utf8)
     }
 
-    /// The lines of a file that are missing today, which are broken promises.
+    /// The recorded lines missing from `today`, each of which is a compatibility break.
     ///
     /// Additional lines are allowed.
     package func missing(in file: String, from today: [String]) throws -> [String] {

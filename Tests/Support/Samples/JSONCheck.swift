@@ -1,13 +1,12 @@
-/// A strict reader of one JSON object (RFC 8259) whose members are strings, numbers and `true`; it knows nothing else.
+/// A strict parser for a flat JSON object (RFC 8259) whose values are only strings, numbers and `true`.
 package enum JSONCheck {
-    /// What a member is.
     package enum Value: Equatable {
         case string(String)
         case number(Double)
         case `true`
     }
 
-    /// The members of an object; nil for what is none, or names a member twice.
+    /// The object's members; nil if it is invalid or has a duplicate key.
     package static func members(of line: some Sequence<UInt8>) -> [String: Value]? {
         var reader = Reader(Array(line))
         guard reader.take("{") else { return nil }
@@ -48,7 +47,7 @@ package enum JSONCheck {
             }
             let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
             let isNumber = parts.count <= 2 && parts.allSatisfy { !$0.isEmpty && $0.allSatisfy(Self.isDigit) }
-            // A leading zero stands alone.
+            // Reject leading zeros.
             guard isNumber, parts[0].count == 1 || parts[0].first != UInt8(ascii: "0") else { return nil }
             self.offset += text.count
             return Double(String(decoding: text, as: UTF8.self)).map(Value.number)

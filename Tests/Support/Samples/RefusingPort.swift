@@ -1,14 +1,15 @@
 import Glibc
 
-/// A port on loopback that refuses connections: it is taken, so that no other test gets it, and nobody listens there.
+/// A loopback port that refuses connections.
+///
+/// It is bound, so no other test gets it, but not listening.
 package final class RefusingPort {
-    /// Its number.
     package let number: Int
     private let descriptor: CInt
 
     private struct Failure: Error { let errno: CInt }
 
-    /// Takes a port that the kernel chooses.
+    /// Reserves an ephemeral port.
     package init() throws {
         let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()

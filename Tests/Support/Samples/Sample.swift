@@ -1,9 +1,9 @@
 import Base
 package import HTTPWire
 
-/// Objects that tests of several modules need at their beginning.
+/// Fixtures shared by several test modules.
 package enum Sample {
-    /// Parses a request's head, and calls a closure with the parser and the bytes; nil when the head is refused.
+    /// Parses a request's head, and calls a closure with the parser and the bytes; nil when the head is rejected.
     package static func withRequest<Result>(
         _ text: String,
         _ body: (HeadParser, UnsafeRawBufferPointer) throws -> Result
@@ -17,7 +17,7 @@ package enum Sample {
         }
     }
 
-    /// The same with a head of these parts.
+    /// Builds a request head from these parts and parses it.
     package static func withRequest<Result>(
         line: String = "GET / HTTP/1.1",
         host: String = "example.com",
@@ -30,19 +30,19 @@ package enum Sample {
 }
 
 extension FastGenerator {
-    /// One of several things.
+    /// A random element.
     package mutating func element<Element>(_ elements: [Element]) -> Element { elements[self.below(elements.count)] }
 
-    /// True in this many of a hundred cases.
+    /// Returns true with a probability of `percent` percent.
     package mutating func chance(_ percent: Int) -> Bool { self.below(100) < percent }
 }
 
-/// Runs a closure with the bytes of a text.
+/// Calls a closure with a string's UTF-8 bytes.
 package func withBytes<Result>(_ text: String, _ body: (UnsafeRawBufferPointer) throws -> Result) rethrows -> Result {
     try Array(text.utf8).withUnsafeBytes(body)
 }
 
-/// The text that bytes are.
+/// Decodes optional UTF-8 bytes.
 package func text(_ bytes: UnsafeRawBufferPointer?) -> String? {
     bytes.map { String(decoding: $0, as: UTF8.self) }
 }

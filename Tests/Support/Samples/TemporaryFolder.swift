@@ -1,8 +1,7 @@
 import Glibc
 
-/// A temporary directory, which is removed with this object, and the files in it.
+/// A temporary directory that is removed with its files on deinit.
 package final class TemporaryFolder {
-    /// Its path.
     package let path: String
 
     private struct Failure: Error { let errno: CInt }
@@ -27,10 +26,10 @@ package final class TemporaryFolder {
         rmdir(self.path)
     }
 
-    /// The path of a file in it.
+    /// The path of a file in the directory.
     package func file(_ name: String) -> String { "\(self.path)/\(name)" }
 
-    /// The whole of a file; nil when there is none.
+    /// A file's contents; nil if it does not exist.
     package static func content(of path: String) -> [UInt8]? {
         guard let file = fopen(path, "r") else { return nil }
         defer { fclose(file) }

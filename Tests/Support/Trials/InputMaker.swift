@@ -1,10 +1,8 @@
-/// Makes inputs at random; the same for the same seed, everywhere (SplitMix64).
+/// Generates random test inputs, reproducibly on every platform (SplitMix64).
 package struct InputMaker: RandomNumberGenerator {
-    /// What decides the inputs.
     package let seed: UInt64
     private var state: UInt64
 
-    /// A maker whose inputs a seed decides.
     package init(seed: UInt64) {
         self.seed = seed
         self.state = seed
@@ -19,32 +17,32 @@ package struct InputMaker: RandomNumberGenerator {
         return mixed ^ (mixed >> 31)
     }
 
-    /// A number at least 0 and below a bound, which is 1 or more.
+    /// A random number in `0..<bound`.
     package mutating func below(_ bound: Int) -> Int { Int.random(in: 0..<bound, using: &self) }
 
-    /// True in this many of a hundred cases.
+    /// Returns true with a probability of `percent` percent.
     package mutating func chance(_ percent: Int) -> Bool { self.below(100) < percent }
 
-    /// One of some values, of which there is at least one.
+    /// A random element of a non-empty array.
     package mutating func element<Element>(_ elements: [Element]) -> Element { elements[self.below(elements.count)] }
 
-    /// Any bytes, fewer than a bound.
+    /// Fewer than `bound` random bytes.
     package mutating func bytes(below bound: Int) -> [UInt8] {
         (0..<self.below(bound)).map { _ in UInt8(truncatingIfNeeded: self.next()) }
     }
 
-    /// A text of some of these pieces, fewer than a bound.
+    /// Concatenates fewer than `bound` random `pieces`.
     package mutating func text(of pieces: [String], below bound: Int) -> String {
         (0..<self.below(bound)).map { _ in self.element(pieces) }.joined()
     }
 
-    /// Valid input with some bytes changed, removed, doubled, cut off, or with pieces put in.
+    /// Mutates an input by changing, removing, duplicating, truncating or inserting bytes.
     ///
     /// - Parameters:
     ///   - bytes: The input.
-    ///   - changes: How many changes there are at most; at least one.
-    ///   - pieces: What has a meaning in such inputs.
-    /// - Returns: The changed input, perhaps empty.
+    ///   - changes: The maximum number of mutations; at least one.
+    ///   - pieces: Tokens of the input's format to insert.
+    /// - Returns: The mutated input, which may be empty.
     package mutating func mutated(_ bytes: [UInt8], changes: Int = 4, pieces: [String] = ["\0"]) -> [UInt8] {
         var bytes = bytes
         for _ in 0...self.below(changes) where !bytes.isEmpty {
@@ -63,12 +61,12 @@ package struct InputMaker: RandomNumberGenerator {
         return bytes
     }
 
-    /// The same for text.
+    /// Mutates a string.
     package mutating func mutated(_ text: String, changes: Int = 4, pieces: [String] = ["\0"]) -> String {
         String(decoding: self.mutated(Array(text.utf8), changes: changes, pieces: pieces), as: UTF8.self)
     }
 
-    /// Bytes in pieces, as a connection may bring them: each has one byte or more.
+    /// Splits bytes into random non-empty chunks, like socket reads.
     package mutating func pieces(of bytes: [UInt8]) -> [[UInt8]] {
         let largest = self.element([1, 3, 20, 200])
         var pieces: [[UInt8]] = []

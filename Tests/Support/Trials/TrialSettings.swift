@@ -6,14 +6,14 @@ import Glibc
 import Darwin
 #endif
 
-/// The settings of trials, which come from the environment.
+/// Fuzz test settings from the environment.
 enum TrialSettings {
-    /// How long each test goes on; nil for an ordinary run.
+    /// The duration of each test in a long run; nil for a normal run.
     static let time: Duration? = number("APUS_LONG_SECONDS").map { .seconds(Int64(clamping: $0)) }
-    /// The one seed that is tried; nil for all.
+    /// The single seed to replay, if any.
     static let seed = number("APUS_SEED")
 
-    /// Writes a line at once, since a crash would take what waits in a buffer.
+    /// Writes a line unbuffered, so that a crash cannot lose it.
     static func tell(_ line: String) {
         let bytes = Array("\(line)\n".utf8)
         _ = write(2, bytes, bytes.count)
@@ -38,7 +38,7 @@ struct CrashNote {
         _ = Self.isWatching
     }
 
-    /// Notes that this thread begins with an input.
+    /// Records the seed that this thread is about to run.
     func begin(_ seed: UInt64) {
         var rest = seed
         for place in (self.text.count - 2 - Self.digits..<self.text.count - 2).reversed() {
@@ -49,10 +49,10 @@ struct CrashNote {
         Self.latest.store(UInt(bitPattern: self.text.baseAddress), ordering: .relaxed)
     }
 
-    /// Notes that this thread has finished its input.
+    /// Clears this thread's current seed.
     func end() { pthread_setspecific(Self.key, nil) }
 
-    /// Where the note of the input is that was begun last: the threads of a node have none of their own.
+    /// The most recently started input's message, used for crashes on a node's threads.
     private static let latest = Atomic<UInt>(0)
 
     private static let key: pthread_key_t = {

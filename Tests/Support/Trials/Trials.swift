@@ -1,15 +1,15 @@
-/// Tries a property on many inputs, each made from a seed of its own.
+/// Checks a property against many inputs, each generated from its own seed.
 ///
-/// Some hundred seeds, always the same, take well below a second. `APUS_LONG_SECONDS=600` makes every such test go on for so
-/// long with seeds that were never used; `APUS_SEED=N` tries one seed alone. `Integration/test.sh` finds these tests by the word
-/// "trials" in the name of the function or of its suite.
+/// A normal run uses a few hundred fixed seeds and takes well under a second. `APUS_LONG_SECONDS=600` runs each test
+/// that long with fresh seeds, and `APUS_SEED=N` replays one seed. `Integration/test.sh` selects these tests by the
+/// word "fuzz" in the function or suite name.
 ///
 /// - Parameters:
-///   - count: Seeds of an ordinary run.
+///   - count: The number of seeds in a normal run.
 ///   - file: The test's file, for messages.
 ///   - function: The test's function, for messages.
-///   - property: Makes an input and looks at what comes of it. It checks with `try #require`, so that the first failure ends it.
-/// - Throws: ``FailedTrial`` with the seed of the first input that failed.
+///   - property: Generates and checks one input. Use `try #require` to stop at the first failure.
+/// - Throws: ``FailedTrial`` with the first failing seed.
 package func tryInputs(
     _ count: UInt64,
     file: String = #fileID,
@@ -35,7 +35,7 @@ package func tryInputs(
     }
     let clock = ContinuousClock()
     let start = clock.now
-    // Far from those of ordinary runs.
+    // Start far from the seeds of normal runs.
     var seed = UInt64.random(in: 1 << 32...1 << 62)
     var (tried, slowest, slowestSeed) = (0, Duration.zero, seed)
     var (before, turn) = (start, start)
@@ -46,7 +46,7 @@ package func tryInputs(
         seed += 1
         tried += 1
         before = now
-        // Other long trials share the threads, so each gives way after a while.
+        // Yield periodically, because other long tests share the threads.
         guard now - turn > .milliseconds(20) else { continue }
         await Task.yield()
         turn = clock.now
@@ -61,11 +61,13 @@ package func tryInputs(
 package struct FailedTrial: Error, CustomStringConvertible {
     /// File and function of the test.
     package let name: String
-    /// What the input was made from.
+    /// The seed of the failing input.
     package let seed: UInt64
-    /// The beginning of what the property threw; `#require` has told the rest.
+    /// The start of the thrown error.
+    ///
+    /// `#require` has already reported the details.
     package let reason: Substring
 
-    /// What to run to see it again.
+    /// Instructions for reproducing the failure.
     package var description: String { "APUS_SEED=\(seed) repeats it in \(name): \(reason)" }
 }
