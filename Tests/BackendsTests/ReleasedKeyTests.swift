@@ -8,10 +8,10 @@ import Testing
 @testable import Backends
 @testable import Routing
 
-/// What nodes of different releases, and clients that go from one to another, must agree on.
-@Suite("Keys of releases")
+/// Keys and cookies that must stay compatible between releases.
+@Suite("Key compatibility across releases")
 struct ReleasedKeyTests {
-    @Test("pools, backends and buckets have the keys that members know them by", arguments: Release.allCases)
+    @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
     func packets(release: Release) throws {
         var lines = [
             "pool web: \(ClusterKeys.pool("web").rawValue)",
@@ -35,7 +35,7 @@ struct ReleasedKeyTests {
         #expect(lines.count == 7)
     }
 
-    @Test("a cookie leads to its backend as long as it lives", arguments: Release.allCases)
+    @Test("a recorded cookie routes to its backend until it expires", arguments: Release.allCases)
     func cookies(release: Release) throws {
         let ring = try KeyFile.read(Array(release.text(of: "kept/sticky.key").utf8), file: "")
         let yaml = try release.text(of: "kept/apus.yaml").replacing("$folder", with: "/a")
@@ -52,7 +52,7 @@ struct ReleasedKeyTests {
                 Sample.withRequest(fields: ["Cookie: \(words[3].dropLast())"]) { table.read($0, $1, now: now) }
             }
             for now in [issued, issued + life] { #expect(read(at: now)?.backend == (words[1] == "one" ? 0 : 1)) }
-            // The clock may have gone on before the cookie was written.
+            // The clock may have advanced before the cookie was issued.
             #expect(read(at: issued + life + 2)?.backend == nil)
         }
     }

@@ -18,7 +18,7 @@ extension Sample {
         return pool
     }
 
-    /// The supervisor of a clustered pool with these keys, in the form of one line, on an event loop that runs when a test says so.
+    /// Creates a clustered pool's supervisor from one line of YAML, on an embedded event loop.
     static func supervisor(
         _ keys: String,
         origin: String? = nil,
@@ -41,7 +41,7 @@ extension Sample {
 }
 
 extension PoolSupervisor {
-    /// Ends a turn of the event loop, in which time does not pass.
+    /// Runs pending event loop tasks without advancing time.
     func endTurn() { (self.eventLoop as? EmbeddedEventLoop)?.run() }
 
     func advanceTime(by time: TimeAmount) { (self.eventLoop as? EmbeddedEventLoop)?.advanceTime(by: time) }

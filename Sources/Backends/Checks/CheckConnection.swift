@@ -2,7 +2,7 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// The connection of a check: a socket, or a channel where SwiftNIO has a part in it, as for TLS.
+/// A health check's connection: a raw socket, or a SwiftNIO channel if one is needed, as for TLS.
 enum CheckConnection {
     case socket(Connection)
     case channel(any Channel)

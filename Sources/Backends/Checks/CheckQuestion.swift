@@ -4,12 +4,12 @@ import HTTPWire
 import Health
 import NIOCore
 
-/// What a health check sends to a backend, and what has to come back.
+/// The request that a health check sends and the response it expects.
 struct CheckQuestion {
     enum Answer {
         /// None: an established connection is enough.
         case none
-        /// These bytes, anywhere in what comes.
+        /// The received data must contain these bytes.
         case text([UInt8])
         /// A datagram with these bytes in it.
         case datagram([UInt8])
@@ -23,7 +23,9 @@ struct CheckQuestion {
     let answer: Answer
     let isCall: Bool
 
-    /// The request of a check for a backend; `body` is what its answer's body must have in it.
+    /// Builds the probe for a backend.
+    ///
+    /// `body` is the content that the response body must contain.
     init(_ check: HealthCheck, to endpoint: Endpoint, expecting body: ExpectedBody?) {
         self.isCall = if case .grpc = check.kind { true } else { false }
         switch check.kind {
@@ -58,12 +60,12 @@ struct CheckQuestion {
 }
 
 extension HealthCheck.Request {
-    /// The request as it is sent to a backend.
+    /// Serializes the request for a backend.
     fileprivate func bytes(to endpoint: Endpoint) -> ByteBuffer {
         var head = "\(self.method) \(self.path) HTTP/1.1\r\nHost: \(self.host ?? endpoint.hostField)\r\n"
         if !self.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
         for line in self.headers { head += "\(line.name): \(line.value)\r\n" }
-        // Servers expect a body with these methods, and wait for it or refuse where nothing tells its length.
+        // Without Content-Length, servers reject these methods or wait for a body.
         if ["POST", "PUT", "PATCH"].contains(self.method) { head += "Content-Length: 0\r\n" }
         return ByteBuffer(string: "\(head)Connection: close\r\n\r\n")
     }

@@ -2,34 +2,33 @@ import EventLoops
 import Glibc
 import NIOCore
 
-/// The sockets of all checks that speak neither TLS nor HTTP/2.
+/// The sockets of all health checks that use neither TLS nor HTTP/2.
 ///
-/// They are not channels of SwiftNIO, which make 19 system calls for one check. The control event loop cannot watch other sockets,
-/// so it looks at all of them together, every few milliseconds while there are any.
+/// These are raw sockets, because a SwiftNIO channel makes 19 system calls per check. The control event loop cannot
+/// watch foreign sockets, so it polls them every few milliseconds while any are open.
 ///
 /// Confined to the control event loop.
 final class CheckSockets: @unchecked Sendable {
-    /// The time between two looks at the sockets while there are events, and while there are none.
+    /// The polling intervals with and without recent events.
     private static let pauses = (busy: TimeAmount.milliseconds(1), idle: TimeAmount.milliseconds(4))
 
     private let eventLoop: any EventLoop
-    /// The loop of the sockets; nil until there is one.
+    /// The socket loop, created on first use.
     private var loop: SocketLoop?
-    /// Connections that have not ended.
+    /// The number of open connections.
     private var count = 0
-    /// Whether the next look is planned.
     private var isPlanned = false
     private var isServing = false
 
     init(eventLoop: any EventLoop) { self.eventLoop = eventLoop }
 
-    /// Begins to connect to an address.
+    /// Starts connecting to an address.
     ///
     /// - Parameters:
-    ///   - address: Where to.
-    ///   - handler: Reads the answer.
-    ///   - opened: Called later with the open connection, or with why there is none.
-    /// - Returns: The connection; nil when descriptors have run out.
+    ///   - address: The backend's address.
+    ///   - handler: Reads the response.
+    ///   - opened: Called later with the open connection or the error.
+    /// - Returns: The connection, or nil if no file descriptor is available.
     func connect(
         to address: SocketAddress,
         _ handler: HealthCheckHandler,
@@ -45,7 +44,7 @@ final class CheckSockets: @unchecked Sendable {
         return connection
     }
 
-    /// Reads what has come; returns whether there was anything.
+    /// Handles pending socket events and returns whether there were any.
     @discardableResult
     func serve() -> Bool {
         guard let loop = self.loop, self.count > 0, !self.isServing else { return false }
@@ -64,7 +63,7 @@ final class CheckSockets: @unchecked Sendable {
     }
 }
 
-/// Passes the events of a check's connection on.
+/// Forwards connection events to the health check's handler.
 private final class CheckedConnection: ConnectionUser {
     private let connection: Connection
     private let handler: HealthCheckHandler
@@ -91,7 +90,7 @@ private final class CheckedConnection: ConnectionUser {
     func connectionEnded(_ error: (any Error)?) {
         self.ended()
         if let opened = self.opened.take() {
-            // A refusal is another error: this connection was open, and was reset before the sockets were looked at.
+            // ECONNRESET means that the connection was established and then reset before the sockets were polled.
             guard let error = error as? IOError, error.errnoCode == ECONNRESET else {
                 return opened(.failure(error ?? ChannelError.eof))
             }

@@ -1,27 +1,29 @@
 import Certificates
 import NIOCore
 
-/// Reads an HTTP response to a health check as far as it takes to judge it.
+/// Reads as much of an HTTP response as a health check needs.
 ///
-/// That is the head, and where something is expected in the body, the body too.
+/// That is the head, plus the body if the check expects specific content.
 struct CheckedResponse {
     enum Outcome: Equatable {
         case incomplete
-        /// The answer is as expected, or its status will tell that it is not.
+        /// The status code decides the result of the check.
         case status(Int)
-        /// It is not as expected, for this reason; nil when it is no response.
+        /// The response is not the expected one.
+        ///
+        /// The reason is nil if it is not valid HTTP.
         case wrong(String?)
     }
 
-    /// What the body must have in it where the status is one of these; nil when any will do.
+    /// The required body content and the statuses it applies to; nil accepts any body.
     private let expected: (body: ExpectedBody, statuses: [ClosedRange<Int>])?
     private var reader: FetchedAnswer
 
-    /// A response of which nothing came.
+    /// Creates a reader.
     ///
     /// - Parameters:
-    ///   - isToHead: Whether the request's method is HEAD.
-    ///   - body: What the body must have in it where the status is one of these; nil for anything.
+    ///   - isHeadRequest: Whether the request's method is HEAD.
+    ///   - body: The required body content and the statuses it applies to. Nil accepts any body.
     init(isToHead: Bool = false, body: (ExpectedBody, statuses: [ClosedRange<Int>])? = nil) {
         self.expected = body.map { ($0.0, $0.statuses) }
         self.reader = FetchedAnswer(isToHead: isToHead, contentMax: ExpectedBody.sizeMax - 1, keepsFields: false)
@@ -49,7 +51,7 @@ struct CheckedResponse {
         return self.judge(status, expected)
     }
 
-    /// What the body of an answer with this status must have in it; nil for anything.
+    /// Returns the body content required for this status, if any.
     private func expected(at status: Int) -> ExpectedBody? {
         self.expected.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
@@ -59,7 +61,6 @@ struct CheckedResponse {
             ? .status(status) : .wrong("status \(status), but not the expected body")
     }
 
-    /// The part of a body that is searched.
     private static func part(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: body.prefix(ExpectedBody.sizeMax))
     }

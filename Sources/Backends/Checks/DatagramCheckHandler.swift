@@ -1,13 +1,13 @@
 import NIOCore
 import NIOPosix
 
-/// Reads the answer to a health check of type udp: the first datagram that comes back.
+/// Reads the response to a UDP health check, which is the first datagram received.
 ///
 /// Confined to its event loop.
 final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
-    /// The most bytes of an answer that are read: the most that a datagram has.
+    /// The maximum UDP payload size in bytes.
     private static let answerMax = 65_507
 
     private let expected: [UInt8]
@@ -18,9 +18,9 @@ final class DatagramCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         self.ended = ended
     }
 
-    /// Makes a socket for the datagrams of one check.
+    /// Opens a UDP socket for one check.
     ///
-    /// `bytes`: What the answer must contain. `ended`: Called once with whether it does; with nil when the backend refuses.
+    /// `ended` is called once with whether the response contains `bytes`, or with nil if the port is unreachable.
     static func connect(
         to address: SocketAddress,
         on eventLoop: any EventLoop,

@@ -2,9 +2,9 @@ import ApusConfiguration
 import NIOCore
 import Routing
 
-/// What the body of a healthy backend's answer has in it.
+/// The content that a healthy backend's response body must contain.
 struct ExpectedBody: Sendable {
-    /// The most bytes of a body that are searched.
+    /// The maximum number of body bytes searched.
     static let sizeMax = 65_536
 
     private enum Content {
@@ -14,7 +14,7 @@ struct ExpectedBody: Sendable {
 
     private let content: Content
 
-    /// What a check expects of a body; nil when it expects nothing.
+    /// Returns nil if the check does not inspect the body.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init?(_ check: HealthCheck?) throws {
@@ -26,9 +26,9 @@ struct ExpectedBody: Sendable {
             }
     }
 
-    /// Whether a part of a body has it, so that the rest need not be awaited.
+    /// Whether a partial body already matches, so that the rest need not be read.
     ///
-    /// `start`: Where the part begins that was not searched before.
+    /// `start` is the offset of the first byte not yet searched.
     func isFound(in part: UnsafeRawBufferPointer, from start: Int) -> Bool {
         guard case .bytes(let bytes) = self.content else { return false }
         return part.contains(bytes, from: start - bytes.count + 1)
@@ -43,7 +43,7 @@ struct ExpectedBody: Sendable {
 }
 
 extension UnsafeRawBufferPointer {
-    /// Whether these bytes contain others, at an offset or behind it.
+    /// Whether the buffer contains `bytes` at or after offset `start`.
     func contains(_ bytes: [UInt8], from start: Int = 0) -> Bool {
         let (first, last) = (start < 0 ? 0 : start, self.count - bytes.count)
         guard first <= last else { return false }

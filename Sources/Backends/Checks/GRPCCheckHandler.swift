@@ -1,6 +1,6 @@
 import NIOCore
 
-/// Turns a health check's request into a call of gRPC, and a good answer into a plain response.
+/// Wraps a health check request in a gRPC call and translates SERVING into a plain 200 response.
 ///
 /// Confined to its event loop.
 final class GRPCCheckHandler: ChannelDuplexHandler, @unchecked Sendable {

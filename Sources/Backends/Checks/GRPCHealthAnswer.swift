@@ -1,9 +1,11 @@
 import HTTPWire
 import NIOCore
 
-/// The request and the answer of `grpc.health.v1.Health/Check`: few enough bytes to do without a library.
+/// Encodes and decodes `grpc.health.v1.Health/Check`, which is too small to need a protobuf library.
 struct GRPCHealthAnswer {
-    /// Bytes of a message at most: one with a status has two.
+    /// The maximum message size in bytes.
+    ///
+    /// A message with a status needs two.
     private static let messageMax = 1_024
 
     enum Outcome: Equatable {
@@ -14,17 +16,19 @@ struct GRPCHealthAnswer {
 
     private static let limits = HeadLimits(headerSize: 16_384, headerFields: 100)
 
-    /// The answer so far, as text of HTTP/1.1.
+    /// The response received so far, in HTTP/1.1 format.
     private var text = ByteBuffer()
     private var message = ByteBuffer()
     /// The call's gRPC status and message.
     private var (status, reason) = (String?.none, "")
 
-    /// The request, with its prefix of five bytes; an empty name asks for the whole backend.
+    /// Encodes the request with its five-byte gRPC prefix.
+    ///
+    /// An empty service name checks the whole server.
     static func request(service: String) -> ByteBuffer {
         var message = ByteBuffer()
         if !service.isEmpty {
-            // Field 1, a string, whose length is a number in groups of seven bits.
+            // Protobuf field 1: a string with a varint length.
             message.writeInteger(UInt8(0x0A))
             let length = service.utf8.count
             if length > 127 {
@@ -42,7 +46,7 @@ struct GRPCHealthAnswer {
         return request
     }
 
-    /// Reads more of the answer; returns what it means, or nil while it is not all there.
+    /// Consumes response bytes and returns the outcome, or nil if more are needed.
     mutating func read(_ arrived: ByteBuffer) -> Outcome? {
         self.text.writeImmutableBuffer(arrived)
         guard self.text.readableBytes <= Self.limits.headerSize + Self.messageMax else { return .failed(Self.invalid) }
@@ -59,7 +63,7 @@ struct GRPCHealthAnswer {
                     start += length
                     guard parser.response.status >= 200 else { continue }
                     guard parser.response.status == 200 else {
-                        return .failed("status \(parser.response.status) to a call of gRPC")
+                        return .failed("status \(parser.response.status) for a gRPC call")
                     }
                     for index in 0..<parser.fieldCount {
                         let field = parser.field(index)
@@ -71,10 +75,10 @@ struct GRPCHealthAnswer {
         }
     }
 
-    /// The reason for bytes that are no answer of gRPC.
-    private static let invalid = "gRPC: no valid answer"
+    /// The failure reason for a malformed gRPC response.
+    private static let invalid = "gRPC: invalid response"
 
-    /// Notes a field of the head or behind the message.
+    /// Records a `grpc-status` or `grpc-message` header or trailer.
     private mutating func note(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         switch String(decoding: name, as: UTF8.self) {
         case "grpc-status": self.status = String(decoding: value, as: UTF8.self)
@@ -111,7 +115,7 @@ struct GRPCHealthAnswer {
         }
     }
 
-    /// What the whole answer means.
+    /// The outcome of the complete response.
     private var ended: Outcome {
         guard let status = self.status else { return .failed("gRPC: no status") }
         guard status == "0" else { return .failed("gRPC: status \(status)\(self.reason)") }
@@ -119,25 +123,25 @@ struct GRPCHealthAnswer {
         switch self.state {
         case 1?: return .serving
         case 2?: return .failed("gRPC: not serving")
-        case 3?: return .failed("gRPC: it does not know the service")
+        case 3?: return .failed("gRPC: unknown service")
         case nil: return .failed(Self.invalid)
-        default: return .failed("gRPC: it does not know its state")
+        default: return .failed("gRPC: serving status unknown")
         }
     }
 
-    /// Field 1 of the message, a number: 0 without it, the last where it is there twice; nil for what is no message.
+    /// The last value of protobuf field 1, 0 if it is absent, or nil if the message is malformed.
     private var state: UInt64? {
         var bytes = self.message
         // A missing message means the same as an empty one.
         guard bytes.readableBytes > 0 else { return 0 }
-        // A compressed message, or several, were not asked for.
+        // Exactly one uncompressed message is expected.
         guard bytes.readInteger(as: UInt8.self) == 0, let length = bytes.readInteger(as: UInt32.self),
             Int(length) == bytes.readableBytes
         else { return nil }
         var state: UInt64 = 0
         while bytes.readableBytes > 0 {
             guard let key = bytes.readVarint() else { return nil }
-            // The kind of the field's value: a number, 8 bytes, a length with so many bytes, 4 bytes.
+            // The wire type: varint, 64-bit, length-delimited or 32-bit.
             switch key & 7 {
             case 0:
                 guard let value = bytes.readVarint() else { return nil }
@@ -155,7 +159,7 @@ struct GRPCHealthAnswer {
 }
 
 extension ByteBuffer {
-    /// A number in groups of seven bits, the lowest first; nil when its end is missing, or after ten bytes.
+    /// Reads a protobuf varint; returns nil if it is truncated or longer than ten bytes.
     fileprivate mutating func readVarint() -> UInt64? {
         var value: UInt64 = 0
         for shift in stride(from: 0, to: 70, by: 7) {

@@ -2,37 +2,35 @@ import Certificates
 import NIOCore
 import NIOTLS
 
-/// What is wrong with a backend's answer to a check, in words.
+/// Describes why a backend's response failed a health check.
 struct CheckFault: Error { let text: String }
 
-/// Reads the answer to one health check over a connection.
+/// Reads the response to one health check from a connection.
 ///
 /// Confined to its event loop.
 final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 
-    /// Bytes in which an expected text must come.
+    /// The maximum number of bytes searched for the expected text.
     private static let textMax = 65_536
-    /// The status that an expected text counts as.
+    /// The HTTP status reported when the expected text is found.
     static let statusOfText = 200
-    /// The reason for any other text, and for datagrams without the expected bytes.
-    static let otherText = "not the expected answer"
+    /// The failure reason if a stream or datagram lacks the expected bytes.
+    static let otherText = "unexpected response"
 
     private var answer: CheckQuestion.Answer
-    /// The received bytes, where a text is awaited.
+    /// The bytes received so far by a text check.
     private var bytes = ByteBuffer()
     private var ended: ((Int?, String?) -> Void)?
-    /// What went wrong, in words.
     private var fault: String?
     /// Called once when the TLS handshake is done, where there is one.
     var secured: ((any Channel) -> Void)?
 
-    /// A reader.
+    /// Creates a handler.
     ///
     /// - Parameters:
-    ///   - answer: What is awaited.
-    ///   - ended: Called once, with the status, or with nil when the answer is not as expected, and then with what is wrong
-    ///     where more is known than that.
+    ///   - expectedResponse: The response that a healthy backend sends.
+    ///   - ended: Called once with the status or, on failure, with nil and the reason if it is known.
     init(
         expecting answer: CheckQuestion.Answer = .response(CheckedResponse()),
         ended: @escaping (Int?, String?) -> Void
@@ -67,7 +65,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         }
     }
 
-    /// Searches for a text in what has come since the last call.
+    /// Searches the newly received bytes for `text`.
     private func look(for text: [UInt8], in arrived: ByteBuffer) {
         let before = self.bytes.readableBytes
         self.bytes.writeImmutableBuffer(arrived)

@@ -10,10 +10,10 @@ import NIOCore
 import NIOPosix
 import Routing
 
-/// Runs the active checks of one backend: performs what ``HealthCheckStateMachine`` decides.
+/// Runs one backend's active health checks by performing the actions of ``HealthCheckStateMachine``.
 ///
-/// Its only deadline, in the wheel that all checks of a node share, is that of the check under way, or the time of the next one:
-/// among the event loop's own timers, NIO would search for each that a check cancels.
+/// A checker has one deadline: the timeout of the current check or the start of the next. It uses a shared timer wheel,
+/// because NIO searches its timer queue on every cancellation.
 ///
 /// Confined to the control event loop.
 final class HealthChecker: TimedObject, @unchecked Sendable {
@@ -31,33 +31,33 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
     /// Closes idle connections to the backend; reports on the event loop whether there were any.
     private let closeKept: ((@escaping @Sendable (Bool) -> Void) -> Void)?
     private let timeout: Duration
-    /// Whether the check under way has got its timeout a second time, since idle connections may have held it up.
+    /// Whether the current check's timeout was restarted, because idle connections may have blocked the backend.
     private var isProlonged = false
-    /// Checks in a row that were answered only after idle connections were closed.
+    /// Consecutive checks that got a response only after idle connections were closed.
     private var heldUpCount = 0
     private var machine: HealthCheckStateMachine
     private var random: FastGenerator
     /// The deadline, in nanoseconds of the monotonic clock.
     private var due = UInt64.max
-    /// ``CheckPace/pauses`` when the deadline was set.
+    /// The value of ``HealthCheckScheduler/stallCount`` when the deadline was set.
     private var formerPauses = 0
-    /// Whether a check is to begin as soon as those have begun that wait already.
+    /// Whether a check is queued in the scheduler.
     private var isDue = false
-    /// Itself while it may have a deadline: the wheel does not keep its objects alive.
+    /// Retains the checker while it may have a deadline, because the timer wheel does not.
     private var running: HealthChecker?
     private var connection: CheckConnection?
     private var opening: CheckConnection?
-    /// The number of the check that is under way; nil between two.
+    /// The sequence number of the check in progress, or nil between checks.
     private var awaited: UInt64?
-    /// What the last check found wrong with the backend, in words; nil where its outcome says enough.
+    /// Why the last check failed, if its outcome does not already say so.
     private(set) var fault: String?
     /// The phase in which the last check timed out; nil if it did not time out.
     private(set) var lastTimeout: OverloadDetector.Timeout?
 
-    /// A checker that is not started yet.
+    /// Creates a checker without starting it.
     ///
-    /// `body`: What the answer's body must have in it. `closeKept`: Closes idle connections to the backend, and reports on the
-    /// event loop whether there were any. `report`: Called there with the outcome of each check.
+    /// `body` is the required response content. `closeIdleConnections` reports on the event loop whether it closed any.
+    /// `report` is called on the event loop with the outcome of each check.
     init(
         eventLoop: any EventLoop,
         pace: CheckPace,
@@ -81,12 +81,12 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         let question = CheckQuestion(check, to: backend.endpoint, expecting: body)
         self.question = question
         let isDatagram = if case .datagram = question.answer { true } else { false }
-        // Another port belongs to another server.
+        // A different port belongs to a different server.
         let isBackend = check.port == nil && !isDatagram
         self.closeKept = isBackend ? closeKept : nil
         self.sendProxy = isBackend ? sendProxy : nil
         self.tls = isBackend ? tls : nil
-        // gRPC is HTTP/2 at whatever port.
+        // gRPC uses HTTP/2 on any port.
         self.isHTTP2 = isHTTP2 && (isBackend || question.isCall)
         self.random = FastGenerator(seed: seed)
         self.machine = HealthCheckStateMachine(
@@ -101,7 +101,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         )
     }
 
-    /// What the results so far add up to.
+    /// The health state derived from the results so far.
     var history: CheckHistory { self.machine.history }
 
     func start() {
@@ -109,14 +109,14 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.perform(self.machine.start(using: &self.random))
     }
 
-    /// Checks as soon as the node can, unless that is under way; the next check is due an interval later.
+    /// Runs a check as soon as possible, unless one is in progress; the next is due one interval later.
     func checkNow() {
         guard self.awaited == nil, !self.isDue else { return }
         self.isDue = true
         self.pace.begin(self)
     }
 
-    /// It is this checker's turn; nothing happens if it was stopped meanwhile.
+    /// Called by the scheduler to start the queued check; does nothing if the checker has been stopped.
     func begin() {
         guard self.isDue else { return }
         self.isDue = false
@@ -131,7 +131,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.schedule(after: delay)
     }
 
-    /// Ends checking for good.
+    /// Stops checking permanently.
     func stop() {
         self.perform(self.machine.stop())
         self.isDue = false
@@ -161,7 +161,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// Sets the time of the next check, which is that of others, too.
+    /// Schedules the next check, aligned with a batch.
     private func scheduleNext(after delay: Duration) {
         self.schedule(after: delay + CheckPace.wait(after: delay, now: NIODeadline.now().uptimeNanoseconds))
     }
@@ -173,13 +173,13 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.pace.timers.set(self, now: now, after: delay.nanoseconds)
     }
 
-    /// The next check is due, or the time of the one under way is up.
+    /// Starts the next check or times out the current one.
     override func deadlineReached(now: UInt64) {
         self.pace.served(due: self.due, now: now)
         guard let check = self.awaited else { return self.checkNow() }
-        // While the node stood still, it may not have sent the request, or not have read the answer: that says nothing of the backend.
+        // A stalled process may not have sent the request or read the response, which is not the backend's failure.
         if self.formerPauses == self.pace.pauses {
-            // An answer that came in time counts, even if nobody has read it yet.
+            // A response that arrived in time counts even if it has not been read yet.
             self.pace.sockets.serve()
             self.timedOut(check: check)
         } else {
@@ -195,7 +195,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         if let round = AddressRound(self.backend, port: self.port, timeout: timeout.nanoseconds) {
             self.connect(round, check: check)
         } else {
-            self.fault = "its host name has no address"
+            self.fault = "host name has no addresses"
             self.failed(check: check)
         }
     }
@@ -222,7 +222,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         let (isHTTP2, authority) = (self.isHTTP2 && !isStream, self.question.isCall ? endpoint.hostField : nil)
         if tls == nil, !isHTTP2, self.open(round, handler, check: check) { return }
         if tls != nil { handler.secured = { [weak self] in self?.connected(.channel($0), check: check) } }
-        // The check's own deadline, which knows whether this node is late, ends the attempt at the last address.
+        // The last address is timed out by the check's deadline, which accounts for process stalls.
         let timeout: TimeAmount = round.isLast ? .hours(24) : .nanoseconds(Int64(clamping: round.timeout))
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
@@ -249,7 +249,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
                 switch result {
                 // With TLS a connection counts as established once the handshake is done.
                 case .success(let channel) where tls != nil: self.opened(channel, check: check)
-                // HTTP/2 begins when all handlers know that the channel is active, which is next.
+                // Defer HTTP/2 until all handlers have seen `channelActive`.
                 case .success(let channel) where isHTTP2:
                     channel.eventLoop.execute { self.connected(.channel(channel), check: check) }
                 case .success(let channel): self.connected(.channel(channel), check: check)
@@ -258,9 +258,9 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
             }
     }
 
-    /// Connects without a channel of SwiftNIO; returns false when one is needed.
+    /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
     private func open(_ round: AddressRound, _ handler: HealthCheckHandler, check: UInt64) -> Bool {
-        // An address that others follow has a timeout of its own, for which a channel has a timer.
+        // Every address but the last has a separate connect timeout, which needs a channel's timer.
         guard round.isLast else { return false }
         let connection = self.pace.sockets.connect(to: round.address, handler) { result in
             if self.awaited == check { self.opening = nil }
@@ -273,7 +273,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         return connection != nil
     }
 
-    /// Sends the check as a datagram: its socket is connected at once, and a refusal comes later.
+    /// Sends a UDP check; the socket connects immediately, and "connection refused" is reported later.
     private func ask(_ round: AddressRound, expecting expected: [UInt8], check: UInt64) {
         DatagramCheckHandler.connect(to: round.address, on: self.eventLoop, expecting: expected) { [weak self] answer in
             guard let self else { return }
@@ -291,7 +291,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// A connection is established, and its handshake is still to come; it is closed when the check ends before.
+    /// Keeps a connection whose TLS handshake is pending, or closes it if the check has already ended.
     private func opened(_ channel: any Channel, check: UInt64) {
         if self.awaited == check { self.connection = .channel(channel) } else { channel.close(promise: nil) }
     }
@@ -309,7 +309,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         self.perform(action)
     }
 
-    /// An address refused, or was not reached: the next one is tried, if there is one and time for it.
+    /// Tries the next address after a connect failure, if there is one and time remains.
     private func connectFailed(_ error: any Error, _ round: AddressRound, check: UInt64) {
         guard self.awaited == check else { return }
         switch round.failed(error) {
@@ -331,15 +331,15 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// Whether this host has an address from which it could reach another one.
+    /// Whether this host has a source address for reaching `address`.
     ///
-    /// A host without IPv6 has none for IPv6, which is the same error as too few ports.
+    /// A host without IPv6 gets EADDRNOTAVAIL for IPv6 destinations, the same error as for port exhaustion.
     private static func hasSource(for address: SocketAddress) -> Bool {
         let kind = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let probe = socket(CInt(address.protocol.rawValue), kind, 0)
         guard probe >= 0 else { return true }
         defer { close(probe) }
-        // Sends nothing.
+        // Connecting a UDP socket sends nothing.
         return address.withSockAddr { Glibc.connect(probe, $0, socklen_t($1)) } == 0
     }
 
@@ -351,7 +351,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
         if self.awaited == check { self.lastTimeout = self.connection == nil ? .connect : .response }
         if self.awaited == check, self.connection == nil {
-            self.fault = "no connection in time"
+            self.fault = "connect timeout"
             self.backend.reachFailed()
         }
         self.perform(self.machine.timedOut(check: check, using: &self.random))
@@ -359,7 +359,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
 
     // MARK: Backends that serve one connection at a time
 
-    /// An idle connection may have kept the backend from answering: then the check gets its timeout once more.
+    /// Restarts the timeout if idle connections were closed, since one of them may have blocked the backend.
     private func keptClosed(_ wereAny: Bool, check: UInt64) {
         guard self.awaited == check else { return }
         if wereAny {
@@ -369,7 +369,7 @@ final class HealthChecker: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// Notes whether a check was answered only after idle connections were closed; once may be chance.
+    /// Disables keep-alive if two consecutive checks got a response only after idle connections were closed.
     private func noteHeldUp(isAnswered: Bool) {
         guard self.closeKept != nil, isAnswered else { return }
         self.heldUpCount = self.isProlonged ? self.heldUpCount + 1 : 0

@@ -13,13 +13,13 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
     typealias OutboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// The handlers between the connection, or its TLS, and a handler that speaks HTTP/1.1.
+    /// Returns the handlers that go between the socket, or TLS, and an HTTP/1.1 handler.
     ///
     /// - Parameters:
-    ///   - isSecure: Whether the connection speaks TLS.
-    ///   - authority: The authority that is called, where the check is a call of gRPC.
-    ///   - mayBeText: Whether the backend may choose HTTP/1.1; a call cannot do with that.
-    /// - Returns: The handlers, the one next to the socket first.
+    ///   - isSecure: Whether the connection uses TLS.
+    ///   - authority: The `:authority` of a gRPC check, otherwise nil.
+    ///   - allowsHTTP1: Whether the backend may negotiate HTTP/1.1; ignored for gRPC.
+    /// - Returns: The handlers in pipeline order.
     static func handlers(isSecure: Bool, calling authority: String?, mayBeText: Bool) -> [any ChannelHandler] {
         let stream = SingleStream(isSecure: isSecure, mayBeText: mayBeText && authority == nil)
         return authority.map { [stream, GRPCCheckHandler(authority: $0)] } ?? [stream]
@@ -75,7 +75,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
         }
         self.stream.textWasUsed()
         if let fault = self.stream.fault {
-            self.context?.fireErrorCaught(CheckFault(text: "its answer over HTTP/2 is malformed: \(fault.rule.rule)"))
+            self.context?.fireErrorCaught(CheckFault(text: "malformed HTTP/2 response: \(fault.rule.rule)"))
         } else if news.contains(.closed) {
             self.context?.close(promise: nil)
         }
@@ -133,7 +133,7 @@ final class SingleStream: ChannelDuplexHandler, MessageStreamUser, @unchecked Se
             self.isText = true
             context.fireUserInboundEventTriggered(event)
         } else if case .handshakeCompleted(let agreed)? = event as? TLSUserEvent, agreed != "h2" {
-            context.fireErrorCaught(CheckFault(text: "TLS: it does not agree on h2"))
+            context.fireErrorCaught(CheckFault(text: "TLS: backend did not negotiate h2"))
         } else {
             context.fireUserInboundEventTriggered(event)
         }

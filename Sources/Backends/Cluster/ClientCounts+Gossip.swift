@@ -2,14 +2,14 @@ import Gossip
 import Routing
 
 extension ClientCounts.Report {
-    /// What another member told.
+    /// Converts a count received from another member.
     init(_ count: LoadReport.ClientCount) {
         self.init(key: count.key.rawValue, count: count.count, asks: count.asks)
     }
 }
 
 extension LoadReport.ClientCount {
-    /// What other members are told.
+    /// Converts a local count for sending to other members.
     init(_ report: ClientCounts.Report) {
         self.init(key: CountedKey(rawValue: report.key), count: report.count, asks: report.asks)
     }

@@ -1,9 +1,11 @@
 import Balancing
 package import Gossip
 
-/// The keys that packets name pools and backends by.
+/// The hashes that identify pools and backends in gossip packets.
 package enum ClusterKeys {
-    /// The key of a pool; names hold no NUL, so no pool's key is a backend's.
+    /// Returns a pool's key.
+    ///
+    /// Names contain no NUL, so it cannot equal a backend's key.
     static func pool(_ name: String) -> PoolKey {
         PoolKey(rawValue: XXH64.hash(name))
     }

@@ -7,49 +7,51 @@ import NIOConcurrencyHelpers
 package import NIOCore
 package import Routing
 
-/// The data plane's side of the cluster: passes on what other members report to the pools that it concerns, and gathers what to
-/// report to them.
+/// Connects the data plane to the cluster: routes members' reports to the pools and collects this node's reports.
 ///
 /// Confined to the control event loop, on which the cluster runs too.
 package final class ClusterSide: @unchecked Sendable {
-    /// The time between two refreshes of the shares of new work; in simulations as good as every 5 ms, at a quarter of the work.
+    /// The interval between updates of the backends' traffic shares.
+    ///
+    /// In simulations it is as good as 5 ms at a quarter of the cost.
     private static let refreshInterval = TimeAmount.milliseconds(20)
-    /// The time between two refreshes while there is no work: being woken is most of what an idle node costs.
+    /// The refresh interval without traffic.
+    ///
+    /// Wakeups are most of an idle node's CPU cost.
     private static let idleInterval = TimeAmount.milliseconds(100)
-    /// Within this time a member reports its whole load, with room for a lost packet; a shorter report counts as fresh.
+    /// The time within which a member reports all of its load, allowing for a lost packet.
+    ///
+    /// A partial report counts as fresh.
     private static let wholeReport = Duration.seconds(2)
-    /// The time between two reviews of how exchanges ended.
+    /// The interval between evaluations of request outcomes.
     private static let reviewInterval = Duration.milliseconds(250)
-    /// The most buckets of rate limits in one report to members: they take most of a packet.
+    /// The maximum number of rate limit buckets per report, which fills most of a packet.
     private static let reportedBucketsMax = 64
-    /// The most clients that are reported to members, where limits count their connections.
+    /// The maximum number of per-client connection counts reported to members.
     private static let reportedClientsMax = 16_384
 
     private let siblingTable: NIOLockedValueBox<SiblingTable>
-    /// What the acceptors of shared sockets have in common.
+    /// The state shared by the acceptors of shared listening sockets.
     package let accepting: SharedAccepting
     private let buckets: BucketTable
     private let clients: ClientCounts
     private let logger: Logger
     private var supervisors: [PoolSupervisor] = []
-    /// The pool of each backend.
     private var owners: [BackendKey: Int] = [:]
     private var pools: [PoolKey: Int] = [:]
     /// In the order of ``supervisors``.
     private var reported = ReportedPools()
-    /// Those with health checks.
     private var checked: [PoolSupervisor] = []
     private var living: [ClusterView.Member] = []
-    /// Operators' decisions about backends, by the pool's name.
+    /// Operator overrides of backends, by pool name.
     private var decisions: [String: [Decision]] = [:]
-    /// Members that seem to have a fault of their own.
+    /// Members whose own health checks or network appear to be broken.
     private var faulty: Set<String> = []
-    /// Since when each member has been reporting its whole load anew.
+    /// When each member's current reporting cycle began.
     private var heardSince: [MemberIdentity: Duration] = [:]
     private var reviewAt = Duration.zero
     private var timer: Scheduled<Void>?
 
-    /// The side of a node that has heard from no member yet.
     package init(
         gossipInterval: Duration,
         buckets: BucketTable,
@@ -64,13 +66,13 @@ package final class ClusterSide: @unchecked Sendable {
         self.siblingTable = NIOLockedValueBox(table)
     }
 
-    /// The other instances of this host as they are known now; may be asked from any thread.
+    /// The other instances on this host; thread-safe.
     package var siblings: [Sibling] {
         let now = PoolSupervisor.now
         return self.siblingTable.withLockedValue { $0.siblings(at: now) }
     }
 
-    /// Begins to keep shares up to date.
+    /// Starts refreshing the traffic shares periodically.
     package func start(on eventLoop: any EventLoop) { self.scheduleRefresh(on: eventLoop, after: Self.refreshInterval) }
 
     private func scheduleRefresh(on eventLoop: any EventLoop, after delay: TimeAmount) {
@@ -81,13 +83,13 @@ package final class ClusterSide: @unchecked Sendable {
         }
     }
 
-    /// Stops keeping shares up to date.
+    /// Stops refreshing the traffic shares.
     package func stop() {
         self.timer?.cancel()
         self.timer = nil
     }
 
-    /// Sets the pools, at the start and after a reload, and gives them what is known of the cluster.
+    /// Sets the pools at startup or after a reload, and applies the current cluster state to them.
     package func setPools(_ patch: ListPatch<PoolSupervisor>) {
         let (displaced, coming) = (patch.displaced(in: self.supervisors), patch.changes.map(\.element))
         let before = Dictionary(displaced.map { ($0.shared.settings.name, $0) }) { first, _ in first }
@@ -106,7 +108,7 @@ package final class ClusterSide: @unchecked Sendable {
         }
         for supervisor in coming {
             let old = before[supervisor.shared.settings.name]
-            // A supervisor that was here before already has the members and the decisions.
+            // An existing supervisor already has the members and the overrides.
             guard old !== supervisor else { continue }
             if !self.living.isEmpty { supervisor.apply(self.living) }
             supervisor.distrust(self.faulty)
@@ -115,13 +117,13 @@ package final class ClusterSide: @unchecked Sendable {
         }
     }
 
-    /// Gives a pool other backends, and what is known of the cluster about them.
+    /// Replaces a pool's backends and applies the cluster state to them.
     ///
-    /// It costs as much as the pool is large, whatever other pools there are.
+    /// The cost is proportional to the size of this pool alone.
     package func change(_ supervisor: PoolSupervisor, to backends: [ApusConfiguration.Pool.Backend]) {
         let before = supervisor.roster
         supervisor.change(to: backends) { self.decisions(about: $0, of: supervisor.shared.settings.name) }
-        // A pool that a reload brings gets its keys with ``setPools(_:)``.
+        // A pool added by a reload gets its keys in ``setPools(_:)``.
         guard let pool = self.pools[ClusterKeys.pool(supervisor.shared.settings.name)],
             self.supervisors[pool] === supervisor
         else { return }
@@ -136,7 +138,7 @@ package final class ClusterSide: @unchecked Sendable {
         return self.supervisors[pool].roster.index(of: key).map { (pool, $0) }
     }
 
-    // MARK: Reports of members
+    // MARK: Reports from members
 
     package func apply(_ view: ClusterView) {
         let living = view.living
@@ -162,16 +164,16 @@ package final class ClusterSide: @unchecked Sendable {
         supervisor.apply(self.decisions(about: supervisor.roster, of: supervisor.shared.settings.name))
     }
 
-    /// Operators' decisions about the backends of a pool's list: one that names a backend goes before one that names its entry.
+    /// Returns the overrides for each backend of a pool, or nil if there are none.
     ///
-    /// Nil for nothing.
+    /// An override that names a backend takes precedence over one that names its configuration entry.
     private func decisions(about roster: PoolRoster, of pool: String) -> [BackendOverrides]? {
         var decided: [String: BackendOverrides] = [:]
         for decision in self.decisions[pool] ?? [] {
             switch decision.subject.property {
             case .weight: decided[decision.subject.backend, default: BackendOverrides()].weight = decision
             case .drain: decided[decision.subject.backend, default: BackendOverrides()].drain = decision
-            // Discovery applies it to the pool's list.
+            // Discovery applies presence overrides to the backend list.
             case .presence: break
             }
         }
@@ -188,7 +190,7 @@ package final class ClusterSide: @unchecked Sendable {
         for use in report.bucketUses { self.charge(use) }
         self.clients.receive(report.clientCounts.map { ClientCounts.Report($0) }, from: member.name)
         var counts: [Int: [WaterFilling.Report.Count]] = [:]
-        // Zero counts of quiet pools are skipped here: every pool gets a report below, once per `wholeReport`.
+        // Skip zero counts of idle pools: every pool gets a report below, once per `fullReportInterval`.
         for count in report.counts {
             guard let pool = self.owners[count.key], count.inFlight > 0 || !self.reported.isQuiet(pool),
                 let backend = self.supervisors[pool].roster.index(of: count.key)
@@ -204,7 +206,7 @@ package final class ClusterSide: @unchecked Sendable {
         }
         let since = self.heardSince[member] ?? time
         self.heardSince[member] = since
-        // A member that has reported all its load without a pool has nothing there, perhaps not even the pool.
+        // If a full cycle did not mention a pool, the member has no load there or does not have the pool.
         let isWhole = time - since >= Self.wholeReport
         if isWhole { self.heardSince[member] = time }
         for pool in isWhole ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
@@ -220,7 +222,7 @@ package final class ClusterSide: @unchecked Sendable {
         self.buckets.charge(isTooMuch ? .max : nanoseconds, key: use.key.rawValue, now: now)
     }
 
-    /// A member has reported the results of its checks.
+    /// Applies a member's health check results.
     package func receive(_ opinions: [Opinion], from member: MemberIdentity) {
         var changed: Set<Int> = []
         var concerned: Set<Int> = []
@@ -240,7 +242,7 @@ package final class ClusterSide: @unchecked Sendable {
         }
     }
 
-    /// A member is dead, has left, or began anew.
+    /// Discards the state of a member that died, left or restarted.
     package func forget(_ member: MemberIdentity) {
         self.heardSince[member] = nil
         self.clients.forget(member.name)
@@ -287,7 +289,7 @@ package final class ClusterSide: @unchecked Sendable {
         self.accepting.publish(part, at: NIODeadline.now().uptimeNanoseconds)
     }
 
-    /// Finds out which members seem faulty: those that find backends down which are up for this node.
+    /// Marks members as faulty if they report backends as down that are up for this node.
     private func reviewMembers() {
         var members = FaultyMembers()
         for supervisor in self.checked {
@@ -297,7 +299,7 @@ package final class ClusterSide: @unchecked Sendable {
         guard faulty != self.faulty else { return }
         for name in faulty.subtracting(self.faulty).sorted() {
             self.logger.warning(
-                "a member finds most backends down that are up here: its checks or its network are at fault",
+                "member reports most healthy backends as down; check its health checks and network",
                 metadata: ["member": "\(name)"]
             )
         }
@@ -305,19 +307,19 @@ package final class ClusterSide: @unchecked Sendable {
         for supervisor in self.supervisors { supervisor.distrust(faulty) }
     }
 
-    /// Returns whether there is work to share.
+    /// Updates the traffic shares and returns whether any pool has load.
     private func refresh() -> Bool {
         let now = PoolSupervisor.now
         var isBusy = false
         let active = self.supervisors.indices.filter { !self.reported.isQuiet($0) }.map { self.supervisors[$0] }
-        // A node that is alone has no work to share.
+        // A single node has no load to coordinate.
         if self.living.count > 1 {
             for supervisor in active { isBusy = supervisor.refresh(at: now) || isBusy }
         }
         if now >= self.reviewAt {
             self.reviewAt = max(self.reviewAt + Self.reviewInterval, now)
             for supervisor in active { supervisor.reviewOutcomes() }
-            // Without others there are no opinions of theirs to look through, for each backend.
+            // Without other members, skip the scan of every backend's health reports.
             if self.living.count > 1 || !self.faulty.isEmpty { self.reviewMembers() }
         }
         return isBusy

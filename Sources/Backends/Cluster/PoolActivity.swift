@@ -3,40 +3,42 @@ import Balancing
 import Gossip
 import Synchronization
 
-/// Whether a pool is quiet: no member has had work for it for a while.
+/// Tracks whether a pool is idle, meaning that no member has sent it traffic for a while.
 ///
-/// The control side looks at a busy pool 50 times a second and at a quiet one every two seconds, so that thousands of pools without
-/// requests cost little.
+/// The control plane polls a busy pool 50 times a second and an idle one every two seconds, so that thousands of idle
+/// pools cost little.
 package final class PoolActivity: Sendable {
     private let quiet = Atomic<Bool>(false)
 
     var isQuiet: Bool { self.quiet.load(ordering: .relaxed) }
 
-    /// The pool has work, or has changed; any thread may say so.
+    /// Marks the pool as active after traffic or a change; thread-safe.
     package func wake() {
-        // Event loops only read it while the pool is busy.
+        // Avoid writing the shared flag while the pool is busy.
         if self.isQuiet { self.quiet.store(false, ordering: .relaxed) }
     }
 
     fileprivate func rest() { self.quiet.store(true, ordering: .sequentiallyConsistent) }
 }
 
-/// What this node reports of one pool's load, which is read anew only while the pool is not quiet.
+/// Samples one pool's local load for reports to the cluster, less often while the pool is idle.
 struct ReportedPool {
-    /// How long a pool is without work before it is quiet.
+    /// The time without traffic after which a pool is idle.
     static let quietTime = Duration.seconds(10)
-    /// The time between two looks at a quiet pool; these also find work that began just as it became quiet.
+    /// The sampling interval of an idle pool.
+    ///
+    /// Sampling also catches traffic that began just as the pool became idle.
     static let quietInterval = Duration.seconds(2)
-    /// The same for a dormant pool, after the first of these looks.
+    /// The sampling interval of a dormant pool, after its first idle sample.
     static let dormantInterval = Duration.seconds(20)
 
     let activity: PoolActivity
     let key: PoolKey
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rate: LoadReport.PoolRate?
-    /// Since when it has had no work; nil before it was first read, and while it is quiet.
+    /// When traffic stopped; nil before the first sample and once the pool is marked idle.
     private var idleSince: Duration?
-    /// When it is read next, if it is quiet then.
+    /// The time of the next sample if the pool is idle.
     private(set) var dueAt = Duration.zero
 
     init(_ supervisor: PoolSupervisor) {
@@ -44,13 +46,13 @@ struct ReportedPool {
         self.key = ClusterKeys.pool(supervisor.shared.settings.name)
     }
 
-    /// Another member has work for it.
+    /// Marks the pool as active because another member has traffic for it.
     mutating func wake() {
         self.idleSince = nil
         self.activity.wake()
     }
 
-    /// Reads what the pool has in flight, and how fast work arrives.
+    /// Samples the pool's in-flight counts and arrival rate.
     mutating func read(_ supervisor: PoolSupervisor, at time: Duration) {
         let wasQuiet = self.activity.isQuiet
         if wasQuiet {
@@ -63,7 +65,7 @@ struct ReportedPool {
             .init(key: self.key, milliPerSecond: UInt32(clamping: Int((min(rate, 4_000_000) * 1_000).rounded())))
         }
         let interval = wasQuiet && supervisor.isDormant ? Self.dormantInterval : Self.quietInterval
-        // Spread by the key, so that not all are read in one turn.
+        // Stagger by key, so that the pools are not all sampled in one event loop iteration.
         self.dueAt = time + interval - .milliseconds(self.key.rawValue % 500)
         if self.rate?.milliPerSecond ?? 0 > 0 || self.counts.contains(where: { $0.inFlight > 0 })
             || supervisor.hasWorkElsewhere
@@ -83,14 +85,14 @@ struct ReportedPool {
 ///
 /// A read updates only the entries of pools that are due.
 struct ReportedPools {
-    /// In the order of the pools, as are their parts of the lists.
+    /// In pool order, like `counts` and `rates`.
     private(set) var pools: [ReportedPool] = []
     private(set) var counts: [LoadReport.BackendCount] = []
     private(set) var rates: [LoadReport.PoolRate] = []
-    /// Where each pool's parts begin; nil while the lists have to be put together anew.
+    /// Each pool's offsets in `counts` and `rates`, or nil if those must be rebuilt.
     private var starts: [(counts: Int, rate: Int)]?
 
-    /// What is known of pools that stay is kept.
+    /// Updates the list of pools, preserving the state of those that remain.
     mutating func set(_ patch: ListPatch<PoolSupervisor>) {
         guard !patch.changes.isEmpty || patch.count != self.pools.count else { return }
         let displaced = patch.displaced(in: self.pools)
@@ -103,10 +105,10 @@ struct ReportedPools {
 
     func isDue(_ pool: Int, at time: Duration) -> Bool { !self.isQuiet(pool) || time >= self.pools[pool].dueAt }
 
-    /// Another member has work for a pool.
+    /// Marks a pool as active because another member has traffic for it.
     mutating func wake(_ pool: Int) { self.pools[pool].wake() }
 
-    /// Brings the lists up to date.
+    /// Samples the pools that are due and updates `counts` and `rates`.
     mutating func read(_ supervisors: [PoolSupervisor], at time: Duration) {
         for index in self.pools.indices where self.isDue(index, at: time) {
             let before = (self.pools[index].counts.count, self.pools[index].rate == nil)

@@ -2,26 +2,26 @@ import ApusConfiguration
 import NIOConcurrencyHelpers
 import Synchronization
 
-/// What the node's acceptors of shared sockets have in common: whether they take part, and what they count.
+/// Tells a node's acceptors whether to accept from shared listening sockets, and counts their connections.
 package final class SharedAccepting: Sendable {
-    /// Whether an instance takes new connections.
+    /// Whether an instance accepts new connections.
     enum Part: Sendable {
-        /// It has no siblings on its sockets, and takes all.
+        /// No sibling shares the sockets, so this instance accepts all connections.
         case alone
         case takes
-        /// It leaves them to its siblings.
+        /// The instance leaves new connections to its siblings.
         case leaves
     }
 
-    /// Nanoseconds for which a node that was stopped leaves connections to its siblings when it runs again.
+    /// Nanoseconds for which a suspended process leaves connections to its siblings after it resumes.
     ///
-    /// A node that a watchdog kills runs again for an instant, so that it can die of the signal, and would take along what it
-    /// accepts then.
+    /// A process killed by the watchdog resumes briefly to receive the signal, and would drop anything it accepted
+    /// then.
     private static let restTime: UInt64 = 100_000_000
 
     private struct Published {
         var part = Part.alone
-        /// When the part was last published, in nanoseconds of the monotonic clock.
+        /// When the role was last published, in monotonic nanoseconds.
         var at: UInt64 = 0
         /// Until when connections are left to siblings.
         var restsUntil: UInt64 = 0
@@ -33,19 +33,23 @@ package final class SharedAccepting: Sendable {
     private let acceptedCount = Atomic<UInt32>(0)
     private let openCount = Atomic<UInt32>(0)
 
-    /// `wordLasts`: How long a published part is valid: when it is older, the node was stopped, and does not know its part.
+    /// `reportLifetime` is how long a published role is valid.
+    ///
+    /// An older role means that the process was suspended.
     init(wordLasts: Duration) {
         self.wordLasts = wordLasts.nanoseconds
     }
 
-    /// Whether connections are taken at a moment of the monotonic clock, in nanoseconds.
+    /// Whether to accept connections at `now`, in monotonic nanoseconds.
     package func takesPart(at now: UInt64) -> Bool {
         self.published.withLockedValue { published in
             published.part != .leaves && now >= published.restsUntil && !self.isStale(published, at: now)
         }
     }
 
-    /// Publishes the node's part at a moment of the monotonic clock, in nanoseconds; to be called again and again.
+    /// Publishes the node's role at `now`, in monotonic nanoseconds.
+    ///
+    /// Must be called periodically.
     func publish(_ part: Part, at now: UInt64) {
         self.published.withLockedValue { published in
             if self.isStale(published, at: now) { published.restsUntil = now + Self.restTime }
@@ -54,15 +58,17 @@ package final class SharedAccepting: Sendable {
         }
     }
 
-    /// Whether a published part is too old; never for a node without siblings, which has nobody to leave connections to.
+    /// Whether the published role has expired.
+    ///
+    /// It never does without siblings, since no other instance could accept.
     private func isStale(_ published: Published, at now: UInt64) -> Bool {
         published.part != .alone && now > published.at &+ self.wordLasts
     }
 
-    /// Accepting from one more socket began.
+    /// Records that the node started accepting from a shared socket.
     package func socketOpened() { self.sockets.wrappingAdd(1, ordering: .relaxed) }
 
-    /// Accepting from a socket ended.
+    /// Records that the node stopped accepting from a shared socket.
     package func socketClosed() { self.sockets.wrappingSubtract(1, ordering: .relaxed) }
 
     package func connectionOpened() {
@@ -74,9 +80,9 @@ package final class SharedAccepting: Sendable {
 
     var connections: UInt32 { self.openCount.load(ordering: .relaxed) }
 
-    /// The count of accepted connections as members are told.
+    /// The number of accepted connections as reported to members.
     ///
-    /// It is one more than there were, modulo 2^32 without 0, since 0 says that this node accepts from no shared socket.
+    /// It is the count plus one and skips 0 when it wraps, since 0 means that the node accepts from no shared socket.
     var acceptedTold: UInt32 {
         guard self.sockets.load(ordering: .relaxed) > 0 else { return 0 }
         let count = self.acceptedCount.load(ordering: .relaxed) &+ 1

@@ -1,14 +1,14 @@
-/// Another instance of this node's host, as the cluster knows it at a moment.
+/// A snapshot of another Apus instance on the same host.
 package struct Sibling: Sendable, Equatable {
     package var name: String
-    /// Whether it says that it should receive traffic.
+    /// Whether the instance reports that it is ready for traffic.
     package var isReady: Bool
-    /// Whether it says that it takes no new work.
+    /// Whether the instance reports that it is draining.
     package var isDraining: Bool
-    /// Whether it answers; false for a member that is suspected and not yet given up.
+    /// False while the instance is suspected but not yet declared dead.
     package var isAlive: Bool
-    /// Time since its last report; since it was first seen when there was none.
+    /// The time since the instance's last report, or since it was first seen.
     package var age: Duration
-    /// Whether its last report is so old that it may hang.
+    /// Whether the last report is so old that the instance may be hung.
     package var isStale: Bool
 }

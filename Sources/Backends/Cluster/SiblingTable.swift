@@ -1,43 +1,43 @@
 import Gossip
 
-/// What is known of the instances of this host: who they are, when each was heard last, who accepts from shared sockets.
+/// Tracks the instances on this host, when each last reported, and which accept from shared sockets.
 ///
-/// It is made of what the cluster reports, so each instance has the same table but for the time that packets take.
+/// The table is built from gossip, so all instances agree apart from network delay.
 package struct SiblingTable: Sendable {
-    /// After this many intervals without a report an instance is taken to hang: nobody leaves connections to it, though members
-    /// that are asked about it may take seconds to give it up.
+    /// After this many intervals without a report, an instance is assumed hung and no connections are left to it.
+    ///
+    /// The failure detector may take seconds longer to declare it dead.
     private static let intervalsToPart = 5
-    /// After this many intervals without a report its readiness counts for nothing.
+    /// After this many intervals without a report, an instance's readiness is ignored.
     private static let intervalsToReadiness = 10
 
     fileprivate struct Entry {
         var identity: MemberIdentity
         var facts: NodeFacts
         var isAlive: Bool
-        /// Whether no packet reaches it, so that its silence says nothing.
+        /// Whether the instance is unreachable over UDP, so missing reports are expected.
         var isTCPOnly: Bool
         var heardAt: Duration
-        /// Whether it said that it accepts from shared sockets.
+        /// Whether the instance reported that it accepts from shared sockets.
         var accepts = false
 
-        /// The order in which instances take connections: first ready ones, then those that are not, last those that drain.
+        /// The accept priority: ready instances first, then unready ones, then draining ones.
         var rank: Int { self.facts.isDraining ? 2 : self.facts.isReady ? 0 : 1 }
     }
 
-    /// The shortest time between two reports of an instance that is assumed: an interval that is set very short says nothing of
-    /// how long a busy process may be silent.
+    /// The assumed interval between reports.
+    ///
+    /// It has a lower bound, since a busy process can be silent for longer than a very short gossip interval.
     private let interval: Duration
     private var own: Entry?
     private var others: [String: Entry] = [:]
 
-    /// A table without instances.
-    ///
-    /// `interval`: The time between two reports of an instance.
+    /// Creates an empty table for instances that report every `interval`.
     init(interval: Duration) {
         self.interval = max(interval, .milliseconds(100))
     }
 
-    /// How long an instance without new reports counts as one that accepts.
+    /// How long after its last report an instance is assumed to be accepting.
     var wordLasts: Duration { self.interval * Self.intervalsToPart }
 
     // MARK: Reports
@@ -45,7 +45,7 @@ package struct SiblingTable: Sendable {
     mutating func apply(_ view: ClusterView, at time: Duration) {
         let mine = view.members.first { $0.identity == view.own }
         var others: [String: Entry] = [:]
-        // Two hosts may have one name by mistake, but not one address too.
+        // Two hosts may share a name by mistake, but not an address as well.
         for member in view.living
         where member.facts.host == mine?.facts.host && member.address.bytes == mine?.address.bytes {
             let isOwn = member.identity == view.own
@@ -67,23 +67,25 @@ package struct SiblingTable: Sendable {
         self.others = others
     }
 
-    /// An instance has reported how many connections it accepted; 0 for one that accepts from no shared socket.
+    /// Records a sibling's count of accepted connections.
+    ///
+    /// 0 means that it accepts from no shared socket.
     mutating func hear(_ accepted: UInt32, from member: MemberIdentity, at time: Duration) {
         guard var entry = self.others[member.name], entry.identity == member else { return }
         entry.receive(accepted, at: time)
         self.others[member.name] = entry
     }
 
-    /// This node reports to the others how many connections it accepted, by the same number.
+    /// Records the count of accepted connections that this node reports.
     mutating func report(_ accepted: UInt32, at time: Duration) {
         self.own?.receive(accepted, at: time)
     }
 
     // MARK: Results
 
-    /// Whether this node takes connections from shared sockets.
+    /// Whether this node accepts connections from shared sockets.
     ///
-    /// Instances that are ready do; the others leave connections to them, as long as there are any.
+    /// Ready instances accept. The others stand by as long as there is a ready one.
     func part(at time: Duration) -> SharedAccepting.Part {
         guard let own = self.own, own.accepts else { return .alone }
         let fresh = self.others.values.filter { $0.accepts && time - $0.heardAt <= self.wordLasts }
@@ -91,7 +93,7 @@ package struct SiblingTable: Sendable {
         return fresh.allSatisfy { own.rank <= $0.rank } ? .takes : .leaves
     }
 
-    /// The other instances by name.
+    /// Returns the other instances, sorted by name.
     package func siblings(at time: Duration) -> [Sibling] {
         self.others.values.sorted { $0.identity < $1.identity }.map { entry in
             Sibling(

@@ -1,10 +1,10 @@
 package import HTTPWire
 
-/// The rule that a backend's answer breaks, for which it is refused; log and metrics name it.
+/// The protocol violation for which a backend's response is rejected, as shown in logs and metrics.
 package struct AnswerFault: Error, Hashable, Sendable {
-    /// In words.
+    /// A description of the violated rule.
     package let rule: String
-    /// The field that breaks the rule, where the rule holds for all fields.
+    /// The offending header, if the rule is not specific to one.
     var field: String?
 
     package init(_ rule: String, field: String? = nil) {
@@ -12,14 +12,14 @@ package struct AnswerFault: Error, Hashable, Sendable {
         self.field = field
     }
 
-    /// The rule, and the field where there is one.
+    /// The rule, followed by the header name if there is one.
     package var text: String { self.field.map { "\(self.rule): \($0)" } ?? self.rule }
 
     package init(_ error: HeadError) {
         self.init("\(error.reason)")
     }
 
-    /// What is wrong with a chunked body.
+    /// Wraps an error in a chunked body.
     package init(_ error: ChunkedError) {
         self.init("\(error.reason)")
     }

@@ -2,7 +2,7 @@ import Certificates
 import Routing
 
 extension AnswerReason {
-    /// The answer to a connection that could not be opened.
+    /// Maps a connect error to the reason for the local error response.
     package init(connectError error: any Error) {
         if case StreamFailure.otherProtocol = error {
             self = .tlsProtocolError

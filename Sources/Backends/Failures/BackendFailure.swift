@@ -6,18 +6,18 @@ import Health
 package import NIOCore
 package import Routing
 
-/// How a backend failed, as passive health distinguishes failures.
+/// The kinds of backend failure that passive health checks distinguish.
 package enum BackendFailure: Equatable, Sendable {
-    /// A connection could not be opened, or broke: that is not caused by a single request.
+    /// A connection failed to open or broke, which a single request cannot cause.
     case connection(AnswerReason)
-    /// The answer, or the rest of it, did not come in time.
+    /// The response timed out or stalled.
     case late
-    /// The received bytes are no valid answer.
+    /// The response is malformed.
     case invalid
-    /// An answer with a status of 500 or above.
+    /// The response has a status of 500 or above.
     case status(Int)
 
-    /// The failure that ends an exchange for this reason.
+    /// Classifies the reason for which an exchange failed.
     package init(_ reason: AnswerReason) {
         self =
             switch reason {
@@ -27,7 +27,7 @@ package enum BackendFailure: Equatable, Sendable {
             }
     }
 
-    /// What an ejection for this failure depends on.
+    /// The ejection cause that this failure counts toward.
     var cause: PassiveEjection.Cause {
         guard case .connection(let reason) = self else { return .answers }
         return switch reason {
@@ -36,23 +36,23 @@ package enum BackendFailure: Equatable, Sendable {
         }
     }
 
-    /// The failure in words, for logs and reports.
+    /// A description for logs and reports.
     package var text: String {
         switch self {
         case .connection(let reason): "\(reason.name)".split(separator: "_").joined(separator: " ")
-        case .late: "no answer in time"
-        case .invalid: "no valid answer"
+        case .late: "response timeout"
+        case .invalid: "invalid response"
         case .status(let status): "status \(status)"
         }
     }
 }
 
-/// Which failures in live traffic count for a pool, and how.
+/// Defines which failures in live traffic count toward ejecting a pool's backends.
 package struct FailureRules: Sendable {
-    /// How many failures in a row are reported to the control side.
+    /// The number of consecutive failures at which the control plane is notified.
     package let threshold: Int
     private let statuses: [ClosedRange<Int>]
-    /// How long failures that one request may cause count only once for each client and path.
+    /// The window in which failures that a request can provoke count only once per client and path.
     package let window: Duration
 
     init(_ health: PassiveHealth) {
@@ -61,7 +61,9 @@ package struct FailureRules: Sendable {
         self.window = health.window
     }
 
-    /// Whether a failure counts at all; an invalid answer counts as status 502, which the node answers in its place.
+    /// Whether a failure counts.
+    ///
+    /// An invalid response counts as 502, the status that the client receives.
     package func counts(_ failure: BackendFailure) -> Bool {
         switch failure {
         case .connection, .late: true
@@ -71,11 +73,11 @@ package struct FailureRules: Sendable {
     }
 }
 
-/// A hash by which failed requests of one client for one path are told from all others.
+/// A hash of client and path, used to recognize repeated failures of the same request.
 package enum RequestMark {
-    /// The mark of a client's request.
+    /// Computes a request's fingerprint.
     ///
-    /// `head`: As the backend gets it; nil when it is gone, for a mark of the client alone.
+    /// `head` is the request head sent to the backend. If it is nil, only the client is hashed.
     package static func make(client: IPAddress?, head: ByteBuffer?) -> UInt64 {
         let client = HashSource.clientKey(client?.subscriber)
         guard let head else { return client }

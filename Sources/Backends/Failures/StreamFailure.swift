@@ -1,13 +1,12 @@
-/// Why an exchange with a backend that speaks HTTP/2 has failed.
+/// Why a request to an HTTP/2 backend failed.
 package enum StreamFailure: Error {
-    /// The backend did not look at the request, so it may be sent again, whatever it is (RFC 9113 section 8.7).
+    /// The backend did not process the request, so it is always safe to retry (RFC 9113 section 8.7).
     case refused
-    /// The backend ended the stream before its answer, but not the connection.
+    /// The backend reset the stream before responding, but kept the connection.
     case reset
-    /// The received bytes are no valid response.
     case malformed(AnswerFault)
-    /// The backend does not take streams for other protocols.
+    /// The backend does not support tunneling other protocols over streams.
     case noTunnels
-    /// The other side did not agree on HTTP/2.
+    /// The backend did not negotiate HTTP/2.
     case otherProtocol
 }

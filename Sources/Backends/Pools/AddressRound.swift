@@ -2,40 +2,42 @@ import EventLoops
 import Glibc
 package import NIOCore
 
-/// The addresses that one new connection to a backend tries, one after the other, until one accepts.
+/// Tries a backend's addresses in order until one accepts the connection.
 ///
-/// They share the timeout for connecting, so that an address that never answers leaves time for the next.
+/// The addresses share the connect timeout, so that an unresponsive one leaves time for the next.
 package struct AddressRound {
-    /// What follows when an address could not be connected to.
+    /// The next step after a connect failure.
     package enum Step {
         case next(AddressRound)
-        /// None is left, for this reason.
+        /// No address is left to try, and the connection fails with this error.
         case over(any Error)
     }
 
-    /// The most addresses that one connection tries; the next connection begins with the others.
+    /// The maximum number of addresses per connection.
+    ///
+    /// The next connection starts with the untried ones.
     package static let most = 4
 
     package let address: SocketAddress
-    /// Nanoseconds that connecting to it may take.
+    /// The connect timeout for `address`, in nanoseconds.
     package let timeout: UInt64
     /// The deadline for all addresses together, and for the handshake with the one that accepts.
     package let end: UInt64
     private let backend: BackendShared
-    /// Another port than the backend's own; nil for that one.
+    /// A port to use instead of the backend's, if any.
     private let port: Int?
-    /// The addresses behind this one.
+    /// The addresses not yet tried.
     private let others: ArraySlice<SocketAddress>
-    /// Why the first of those before this one failed.
+    /// The error of the first failed address.
     private let fault: (any Error)?
 
-    /// Begins with the address that new connections begin with; nil when none is known.
+    /// Starts with the backend's preferred address, or returns nil if it has none.
     ///
     /// - Parameters:
-    ///   - backend: Whose addresses they are.
-    ///   - port: Another port of the backend's host; nil for the backend's own.
-    ///   - timeout: Nanoseconds for all of them together.
-    ///   - now: The time.
+    ///   - backend: The backend to connect to.
+    ///   - port: A port to use instead of the backend's, if any.
+    ///   - timeout: The total for all addresses, in nanoseconds.
+    ///   - now: The monotonic time in nanoseconds.
     package init?(
         _ backend: BackendShared,
         port: Int? = nil,
@@ -69,14 +71,14 @@ package struct AddressRound {
     /// Whether no other address is left.
     var isLast: Bool { self.others.isEmpty }
 
-    /// The address could not be connected to.
+    /// Records a connect failure and returns the next step.
     package func failed(_ error: any Error, now: UInt64 = NIODeadline.now().uptimeNanoseconds) -> Step {
         let code = (error as? IOError)?.errnoCode
-        // This host lacks a resource that every connection needs, which says nothing about the address.
+        // Local resource exhaustion says nothing about the address.
         if let code, code != EADDRNOTAVAIL, IOError.exhaustionCodes.contains(code) { return .over(error) }
-        // Another port belongs to another server.
+        // A different port belongs to a different server.
         if self.port == nil { self.backend.failed(at: self.address) }
-        // A host without an address of a family can reach no other of that family: a refusal tells more than this error.
+        // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let fault = self.fault ?? (code == EADDRNOTAVAIL ? nil : error)
         let rest = AddressRound(self.backend, self.port, self.others, end: self.end, now: now, fault: fault)
         if let rest { return .next(rest) }

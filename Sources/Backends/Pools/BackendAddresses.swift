@@ -5,21 +5,21 @@ import NIOCore
 /// An address that failed comes after those that did not, and the one that failed last comes last. So connections begin with
 /// an address that works, although the name's first one may refuse: Debian's `localhost` is `::1` and then `127.0.0.1`.
 struct BackendAddresses {
-    /// The addresses, the one to begin with first; empty while the backend's host name has none.
+    /// The addresses in order of preference; empty while the host name does not resolve.
     private(set) var inOrder: [SocketAddress]
-    /// Those of them that failed, the one that failed last at the end.
+    /// The addresses that have failed, most recent last.
     private var failed: [SocketAddress] = []
     /// Addresses to which connections may have been opened.
     private var used: [SocketAddress] = []
 
-    /// Addresses in the order in which they were found.
+    /// Takes the addresses in resolver order.
     init(_ addresses: [SocketAddress]) {
         self.inOrder = Self.unique(addresses)
     }
 
-    /// The backend has these addresses from now on.
+    /// Replaces the addresses.
     ///
-    /// - Returns: Whether it has left an address that was in use.
+    /// - Returns: Whether an address in use was removed.
     mutating func change(to addresses: [SocketAddress]) -> Bool {
         self.failed.removeAll { !addresses.contains($0) }
         self.inOrder = Self.unique(addresses).filter { !self.failed.contains($0) } + self.failed
@@ -35,7 +35,7 @@ struct BackendAddresses {
         return unique
     }
 
-    /// No connection to an address could be opened: the others come first from now on.
+    /// Moves an address to the end after a connect failure.
     mutating func failed(_ address: SocketAddress) {
         guard self.inOrder.count > 1, let index = self.inOrder.firstIndex(of: address) else { return }
         self.inOrder.append(self.inOrder.remove(at: index))
@@ -43,7 +43,7 @@ struct BackendAddresses {
         self.failed.append(address)
     }
 
-    /// A connection is opened to an address.
+    /// Records that a connection is being opened to an address.
     mutating func use(_ address: SocketAddress) {
         if !self.used.contains(address) { self.used.append(address) }
     }

@@ -6,43 +6,47 @@ import NIOConcurrencyHelpers
 package import NIOCore
 import Synchronization
 
-/// Called when no connection to a backend could be opened, so that its host name may be looked up again; returns at once.
+/// Called after a connect failure so that the backend's host name can be resolved again.
 ///
-/// Without a backend it concerns those whose host names have no address at all.
+/// Must not block.
+///
+/// A nil backend stands for all backends of the pool whose host names have no address.
 package typealias ConnectFailures = @Sendable (_ pool: String, _ backend: String?) -> Void
 
-/// The state of one backend that all event loops share: its counters and its addresses.
+/// The state of one backend that all event loops share: its counters and addresses.
 ///
-/// It outlives all changes in which the backend keeps its name and address, whatever else changes about it.
+/// It survives every change that preserves the backend's name and address.
 package final class BackendShared: Sendable {
-    /// Nanoseconds between two reports of failed connections.
+    /// The minimum interval between connect failure reports, in nanoseconds.
     private static let tellingInterval: UInt64 = 1_000_000_000
-    /// Nanoseconds for which no idle connection is kept to a backend that serves one at a time; then it is tried again.
+    /// Nanoseconds for which keep-alive is disabled for a backend that serves one connection at a time.
     private static let keepingPause: UInt64 = 600_000_000_000
 
     package let name: String
-    /// Where it listens, as configured.
+    /// The configured address.
     package let endpoint: Endpoint
-    /// The key by which the cluster knows it.
+    /// The key that identifies the backend in gossip.
     let key: BackendKey
     /// Exact number of exchanges in flight on this node.
     package let load = BackendLoad()
-    /// Consecutive failures that live traffic saw.
+    /// Consecutive failures in live traffic.
     package let streak = FailureStreak()
     /// Requests without a complete response since the last health check; counted even if passive health is off.
     private let failedRequests = Atomic<Int>(0)
-    /// Until when no idle connection is kept, in nanoseconds of the monotonic clock.
+    /// When keep-alive is enabled again, in monotonic nanoseconds.
     let keptAgainAt = Atomic<UInt64>(0)
     private let pool: String
-    /// Its address where that is no host name: it never changes, so no event loop waits for another to read it.
+    /// The address of a backend without a host name.
+    ///
+    /// It never changes, so reading it needs no lock.
     private let fixed: [SocketAddress]?
-    /// The addresses of its host name; nil where it has none.
+    /// The resolved addresses, or nil for a backend without a host name.
     private let known: NIOLockedValueBox<BackendAddresses>?
     private let failures: ConnectFailures
-    /// From when on a failed connection is reported again, in nanoseconds of the monotonic clock.
+    /// The earliest time of the next connect failure report, in monotonic nanoseconds.
     private let nextWord = Atomic<UInt64>(0)
 
-    /// A backend of a pool; `failures` is called with connections to it that fail, at most once a second.
+    /// `onConnectFailure` is called at most once a second.
     init(
         _ backend: ApusConfiguration.Pool.Backend,
         pool: String = "",
@@ -67,33 +71,34 @@ package final class BackendShared: Sendable {
     /// Returns the number of failed requests since the previous call.
     func takeFailedRequests() -> Int { self.failedRequests.exchange(0, ordering: .relaxed) }
 
-    /// Stops keeping idle connections for a while, since the backend serves one connection at a time and an idle one would block
-    /// others.
+    /// Temporarily disables keep-alive, because an idle connection blocks a backend that serves one at a time.
     func keepNothing(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
         self.keptAgainAt.store(now &+ Self.keepingPause, ordering: .relaxed)
     }
 
-    /// Whether idle connections may be kept.
+    /// Whether idle connections may be pooled.
     package func mayKeep(now: UInt64) -> Bool { self.keptAgainAt.load(ordering: .relaxed) <= now }
 
-    /// The addresses to connect to, the one to begin with first; empty while the backend's host name has none.
+    /// The addresses in order of preference, or none while the host name does not resolve.
     ///
     /// Read only when a connection is opened.
     package var addresses: [SocketAddress] { self.fixed ?? self.known?.withLockedValue { $0.inOrder } ?? [] }
 
-    /// Sets the addresses that the backend's host name has now.
+    /// Updates the resolved addresses.
     ///
-    /// - Returns: Whether it has left an address that was in use.
+    /// - Returns: Whether an address in use was removed.
     func setAddresses(of backend: ApusConfiguration.Pool.Backend) -> Bool {
         guard let known = self.known else { return false }
         let addresses = Self.addresses(of: backend)
         return known.withLockedValue { $0.change(to: addresses) }
     }
 
-    /// No connection to one of the addresses could be opened; new ones begin with another.
+    /// Records a connect failure, so that new connections try another address first.
     package func failed(at address: SocketAddress) { self.known?.withLockedValue { $0.failed(address) } }
 
-    /// No connection could be opened, to whichever address; that is told of host names alone.
+    /// Reports that no address could be reached.
+    ///
+    /// Only backends with a host name are reported.
     package func reachFailed(now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
         guard case .host = self.endpoint else { return }
         let next = self.nextWord.load(ordering: .relaxed)
@@ -104,10 +109,10 @@ package final class BackendShared: Sendable {
         self.failures(self.pool, self.name)
     }
 
-    /// A connection is being opened to one of the addresses.
+    /// Records that a connection is being opened to `address`.
     package func use(_ address: SocketAddress) { self.known?.withLockedValue { $0.use(address) } }
 
-    /// Whether it still has an address.
+    /// Whether `address` is still one of the backend's addresses.
     package func isStill(at address: SocketAddress) -> Bool { self.addresses.contains(address) }
 
     private static func addresses(of backend: ApusConfiguration.Pool.Backend) -> [SocketAddress] {

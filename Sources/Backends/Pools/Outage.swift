@@ -1,37 +1,41 @@
 import Synchronization
 
-/// A time in which no backend of a pool can be reached, as all event loops share it.
+/// Tracks a period in which no backend of a pool is reachable.
 ///
-/// Times are nanoseconds of the monotonic clock.
+/// Shared by all event loops.
+///
+/// Times are monotonic nanoseconds.
 package final class Outage: Sendable {
-    /// How long a backend may take to restart: requests that come later in an outage do not wait for its end.
+    /// The time allowed for a backend restart.
+    ///
+    /// Requests that arrive later in an outage do not wait.
     private static let restartTime: UInt64 = 10_000_000_000
 
     /// 0 while there is no outage.
     private let began = Atomic<UInt64>(0)
     private let count = Atomic<Int>(0)
 
-    /// Requests that wait for its end.
+    /// The number of requests waiting for the outage to end.
     package var waiting: Int { self.count.load(ordering: .relaxed) }
 
-    /// No backend can be reached at this moment.
+    /// Starts an outage unless one is in progress.
     package func note(now: UInt64) {
         _ = self.began.compareExchange(expected: 0, desired: max(1, now), ordering: .relaxed)
     }
 
-    /// A backend can be reached.
+    /// Ends the outage because a backend is reachable.
     package func end() { if self.began.load(ordering: .relaxed) != 0 { self.began.store(0, ordering: .relaxed) } }
 
-    /// Whether it began so recently that a restart may be the reason.
+    /// Whether the outage is recent enough to be a backend restart.
     package func isRecent(now: UInt64) -> Bool { now < self.began.load(ordering: .relaxed) &+ Self.restartTime }
 
-    /// One more request waits; false where that would be more than `limit`.
+    /// Counts a waiting request; returns false if that would exceed `limit`.
     package func enter(limit: Int) -> Bool {
         guard self.count.wrappingAdd(1, ordering: .relaxed).newValue > limit else { return true }
         self.leave()
         return false
     }
 
-    /// A request waits no longer.
+    /// Records that a request has stopped waiting.
     package func leave() { self.count.wrappingSubtract(1, ordering: .relaxed) }
 }

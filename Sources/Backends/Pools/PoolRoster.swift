@@ -1,49 +1,48 @@
 package import ApusConfiguration
 import Gossip
 
-/// The list of a pool's backends, until it changes, and what follows from it.
+/// An immutable list of a pool's backends, with the data derived from it.
 ///
-/// Picks, checks and the cluster's counts refer to a backend by its index in this list.
+/// Load balancing, health checks and cluster counts refer to a backend by its index in this list.
 package final class PoolRoster: Sendable {
-    /// A list of up to so many backends is searched key by key, which saves the memory of a table.
+    /// Lists up to this size are searched linearly, which saves the memory of a dictionary.
     private static let searchedMax = 8
 
-    /// The backends as configured, or as the source outside of the configuration that keeps the list has them.
+    /// The backends from the configuration or from service discovery.
     package let configured: [Pool.Backend]
-    /// What event loops share of each.
+    /// The shared state of each backend.
     package let backends: [BackendShared]
-    /// The keys by which the cluster knows them.
+    /// The gossip key of each backend.
     let keys: [BackendKey]
-    /// The number of this list: each list of a pool has one more than the one before.
+    /// Increases by one with each new list of the pool.
     package let number: Int
-    /// By backend, its index in the list before; nil for one that was not there.
+    /// Each backend's index in the previous list, or nil if it is new.
     package let formerIndices: [Int?]
-    /// By key, the backends' indices; empty for a short list.
+    /// The backend indices by key; empty for a short list.
     private let indices: [BackendKey: Int]
-    /// Whether there may be backends that cannot be found now: the list is empty, or a host name has no address.
+    /// Whether backends may be missing: the list is empty or a host name does not resolve.
     package let isIncomplete: Bool
-    /// Finds backends by sticky cookies; nil in a pool without.
+    /// Maps sticky cookies to backends; nil without sticky sessions.
     package let sticky: StickyTable?
-    /// Whether picks go by the cluster's counts (``PoolCoordinator``).
+    /// Whether load balancing uses cluster-wide counts (``PoolCoordinator``).
     package let isCoordinated: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
     package let hasLimits: Bool
-    /// Whether passive health may take a backend out.
+    /// Whether passive health checks may eject a backend.
     let canEject: Bool
-    /// Which failures of backends are reported to the control side, which ejects or checks them; nil when a report would change
-    /// nothing.
+    /// The failures to report to the control plane, which ejects or checks the backend; nil if it can do neither.
     package let failureRules: FailureRules?
 
-    /// A list of a pool's backends.
+    /// Creates a backend list.
     ///
     /// - Parameters:
-    ///   - configured: The list.
-    ///   - pool: The pool, whose own list counts for nothing here.
-    ///   - previous: The list before: backends with the same name and address go on with their counters.
-    ///   - leaving: Backends that have left the pool and still have work: the same holds for them.
+    ///   - configured: The backends.
+    ///   - pool: The pool's settings; its `backends` are ignored.
+    ///   - previous: The previous list, whose backends keep their counters if name and address are unchanged.
+    ///   - leaving: Removed backends with requests in flight, which keep their counters too if they are added again.
     ///   - isClustered: Whether other nodes balance over the same backends.
-    ///   - stickyKeys: The keys of sticky cookies.
-    ///   - connectFailures: Called with backends that no connection reaches.
+    ///   - stickyKeys: The keys that sign sticky cookies.
+    ///   - connectFailures: Called when a backend is unreachable.
     init(
         _ configured: [Pool.Backend],
         of pool: Pool,
@@ -92,14 +91,14 @@ package final class PoolRoster: Sendable {
         }
     }
 
-    /// Indices in the list before whose backends are not in this one.
+    /// Returns the indices in `before` of the backends that were removed.
     func gone(from before: PoolRoster) -> [Int] {
         var isGone = before.backends.map { _ in true }
         for case let index? in self.formerIndices { isGone[index] = false }
         return isGone.indices.filter { isGone[$0] }
     }
 
-    /// For each backend its index in another list; nil for one that is not there.
+    /// Returns each backend's index in `other`, or nil where it is absent.
     func indices(in other: PoolRoster) -> [Int?] { self.backends.map { other.index(of: $0) } }
 
     /// The index of a backend; nil when it is not in the list.
@@ -107,11 +106,11 @@ package final class PoolRoster: Sendable {
         self.index(of: backend.key).flatMap { self.backends[$0] === backend ? $0 : nil }
     }
 
-    /// The index of the backend that the cluster knows by this key; nil when it is not in the list.
+    /// Returns the index of the backend with this gossip key, if any.
     func index(of key: BackendKey) -> Int? { self.indices.isEmpty ? self.keys.firstIndex(of: key) : self.indices[key] }
 }
 
 extension Pool.Backend {
-    /// Whether it has a host name without an address.
+    /// Whether the backend's host name has no address.
     var isLost: Bool { if case .host = self.address { self.resolved.isEmpty } else { false } }
 }

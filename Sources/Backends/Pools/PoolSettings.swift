@@ -4,50 +4,51 @@ package import EventLoops
 package import HTTPWire
 package import Routing
 
-/// A pool's configuration in the form the event loops read: numbers of nanoseconds and counts.
+/// A pool's configuration, precomputed for the event loops.
+///
+/// Timeouts are in nanoseconds.
 package struct PoolSettings: Sendable {
     package let name: String
-    /// The name as requests are marked with it.
+    /// The pool name that marks requests for loop detection.
     package let loopMark: FixedText
-    /// How it chooses a backend.
+    /// The load balancing algorithm.
     package let algorithm: Pool.Algorithm
-    /// What requests are hashed by; ``HashSource/none`` where the algorithm does not hash.
+    /// The source of the hash key, or ``HashSource/none`` if the algorithm does not hash.
     package let hashKey: HashSource
-    /// Connections to a backend that are kept without an exchange, by each event loop.
+    /// The maximum number of idle connections per backend and event loop.
     package let keepalive: Int
-    /// How long a connection may take to come about.
     package let connectTimeout: UInt64
-    /// How long a backend may take for its answer to begin.
+    /// The time allowed until the response begins.
     package let responseTimeout: UInt64
-    /// How long a backend may pause within an answer.
+    /// The longest allowed gap within a response.
     package let idleTimeout: UInt64
     /// How long an idle connection is kept.
     package let keepaliveTimeout: UInt64
     /// How long both sides of a tunnel may be silent.
     package let tunnelTimeout: UInt64
     package let queueLimit: Int
-    /// How long a request waits for room at most.
+    /// The longest time a request waits in the queue.
     package let queueTimeout: UInt64
     /// Whether the node is not ready while no backend is usable.
     package let isCritical: Bool
     package let isHTTP2: Bool
     /// Whether each backend chooses HTTP/2 or HTTP/1.1 in its TLS handshake.
     package let agreesOnProtocol: Bool
-    /// Exchanges that a connection of HTTP/2 has at a time, at most.
+    /// The maximum number of concurrent streams per HTTP/2 connection.
     package let concurrentStreams: Int
-    /// Whether a request ends at its backend when its client ends its side of the connection.
+    /// Whether the backend request is aborted when the client half-closes its connection.
     package let abortsOnClose: Bool
     /// Whether request bodies are buffered before a backend gets the request.
     package let buffersRequests: Bool
     /// The version of the PROXY header that connections begin with; nil for none.
     package let sendProxy: ProxyHeader.Version?
-    /// Whether backends' TLS is asked for the host of each request.
+    /// Whether each request's host is sent to the backend as the TLS server name.
     package let asksForHosts: Bool
-    /// Whether a connection serves only requests that name the same client, or the same host.
+    /// Whether a connection is reused only for the same client (PROXY protocol) or host (SNI).
     package let keepsApart: Bool
-    /// When requests are retried at another backend; nil for the usual rules.
+    /// The retry policy, or nil for the default.
     package let retries: RetryPlan?
-    /// Per cent of the requests that may reach a second backend; nil for all.
+    /// The percentage of requests that may be sent to a second backend, or nil for no limit.
     package let retryBudget: Int?
 
     init(_ pool: Pool) {

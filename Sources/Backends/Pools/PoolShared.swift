@@ -7,50 +7,58 @@ import Synchronization
 
 /// The state of one pool that all event loops share, even when its backends change.
 package final class PoolShared: Sendable {
-    /// The pool as configured, without its backends: these are in ``roster``.
+    /// The pool's configuration without its backends, which are in ``backendList``.
     package let pool: Pool
     /// The configuration as event loops read it.
     package let settings: PoolSettings
     package let stickyKeys: KeyRing?
     /// The TLS settings of connections to backends; nil without TLS.
     package let tls: BackendTLS?
-    /// What a healthy backend's answer to a check has in its body; nil for anything.
+    /// The content required in a health check's response body, if any.
     let expectedBody: ExpectedBody?
     /// The state of each backend; written by the pool's supervisor, read by endpoints of the admin API.
     package let states: NIOLockedValueBox<[BackendState]>
-    /// Whether this node has reached a backend itself that may take new work; written and read in the same way.
+    /// Whether this node has itself reached a usable backend.
+    ///
+    /// Accessed like `states`.
     package let isServing: NIOLockedValueBox<Bool>
-    /// How many backends this node has no result of its own for, whatever others report; written and read in the same way.
+    /// The number of backends without a local health check result.
+    ///
+    /// Accessed like `states`.
     package let uncheckedCount = NIOLockedValueBox(0)
-    /// Whether there is a usable backend, or the first results of all of them.
+    /// Whether a backend is up or every backend has been checked.
     package var canServe: Bool { self.states.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) } }
-    /// The limit on requests in flight; nil in a pool without a limit of its own.
+    /// The limit on requests in flight; nil without a pool-level `max_connections`.
     package let slots: Slots?
-    /// The limit on requests that have reached a second backend.
+    /// The limit on concurrent retries.
     package let retries: Slots
     package let outage: Outage
     package let activity = PoolActivity()
     private let isClustered: Bool
     private let connectFailures: ConnectFailures
     private let present: NIOLockedValueBox<PoolRoster>
-    /// Requests that wait for a backend with room, on all event loops.
+    /// The number of queued requests on all event loops.
     private let waitingTotal = Atomic<Int>(0)
-    /// By event loop, when the oldest of its waiting requests came.
+    /// The arrival time of the oldest queued request on each event loop.
     private let oldestByLoop: [OldestWaiting]
-    /// From when on a search for backends may be requested again, in nanoseconds of the monotonic clock.
+    /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
     private let nextSearch = Atomic<UInt64>(0)
     private let failuresHandler = NIOLockedValueBox<(@Sendable (BackendShared, BackendFailure) -> Void)?>(nil)
 
-    /// A time in an object of its own, since atomics cannot be elements of an array; written by its event loop alone.
+    /// Boxes an atomic timestamp so that it can be stored in an array.
+    ///
+    /// Only its event loop writes it.
     private final class OldestWaiting: Sendable {
         /// Nanoseconds of the monotonic clock; `UInt64.max` while no request waits.
         let time = Atomic<UInt64>(.max)
     }
 
-    /// A pool; backends that `previous` has under the same name and address go on with their counters.
+    /// Creates a pool.
     ///
-    /// `isClustered`: Whether other nodes balance over the same backends, so that hold times and failures matter.
-    /// `connectFailures`: Called with backends that no connection reaches.
+    /// Backends that have the same name and address in `previous` keep their counters.
+    ///
+    /// If `isClustered`, other nodes balance over the same backends, so request durations and failures matter.
+    /// `connectFailures` is called when a backend is unreachable.
     package init(
         pool: Pool,
         loops: Int,
@@ -67,7 +75,7 @@ package final class PoolShared: Sendable {
         self.isClustered = isClustered
         self.connectFailures = connectFailures
         self.settings = PoolSettings(pool)
-        // The configuration has no expression that cannot be compiled.
+        // Validation has already rejected invalid regexes.
         self.expectedBody = try? ExpectedBody(pool.healthCheck)
         self.retries = Slots(limit: pool.retries?.limit)
         self.outage = previous?.outage ?? Outage()
@@ -92,16 +100,18 @@ package final class PoolShared: Sendable {
         self.oldestByLoop = (0..<loops).map { _ in OldestWaiting() }
     }
 
-    /// The list of backends; event loops use that of their snapshot, which comes a moment later.
+    /// The latest backend list.
+    ///
+    /// Event loops use the one in their snapshot, which lags slightly.
     package var roster: PoolRoster { self.present.withLockedValue { $0 } }
 
-    /// The backends of the present list.
     var backends: [BackendShared] { self.roster.backends }
 
-    /// Takes over another list, and returns it; backends that are in the present one, or in `leaving`, go on with their
-    /// counters.
+    /// Replaces the backend list and returns it.
     ///
-    /// Called by the pool's supervisor alone.
+    /// Current backends and those in `leaving` keep their counters.
+    ///
+    /// Only the pool's supervisor calls this.
     func change(to backends: [Pool.Backend], leaving: [BackendShared]) -> PoolRoster {
         let roster = PoolRoster(
             backends,
@@ -116,17 +126,21 @@ package final class PoolShared: Sendable {
         return roster
     }
 
-    /// Sets what is called when backends fail; called once, by the pool's supervisor.
+    /// Sets the handler for backends that reach the failure threshold.
+    ///
+    /// Called once, by the pool's supervisor.
     package func onFailures(_ handler: @escaping @Sendable (_ backend: BackendShared, _ last: BackendFailure) -> Void) {
         self.failuresHandler.withLockedValue { $0 = handler }
     }
 
-    /// A backend failed as many times in a row as the pool tolerates, the last time like this; returns at once.
+    /// Reports that a backend has reached the threshold of consecutive failures.
+    ///
+    /// Does not block.
     package func failuresReached(backend: BackendShared, _ last: BackendFailure) {
         self.failuresHandler.withLockedValue { $0 }?(backend, last)
     }
 
-    /// A request found no backend, and some have no address: asks for their host names to be looked up, at most once a second.
+    /// Requests DNS lookups for unresolved backends after a request found no backend, at most once a second.
     package func seek(now: UInt64) {
         let next = self.nextSearch.load(ordering: .relaxed)
         guard now >= next,
@@ -135,21 +149,23 @@ package final class PoolShared: Sendable {
         self.connectFailures(self.settings.name, nil)
     }
 
-    /// Whether a request waits; called by whoever has just freed a slot.
+    /// Whether any request is queued.
     ///
-    /// The fence pairs with the one in ``enterQueue(loop:)``: either the request that enters the queue sees the free slot on its
-    /// second look, or this sees the request.
+    /// Call this after releasing a slot.
+    ///
+    /// The fence pairs with the one in ``enterQueue(loop:)``: either the request being queued sees the free slot when
+    /// it checks again, or this call sees the request.
     package func someoneWaitsAfterRelease() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         return self.waiting > 0
     }
 
-    /// Requests that wait on this node now.
+    /// The number of queued requests on this node.
     package var waiting: Int { self.waitingTotal.load(ordering: .relaxed) }
 
-    /// Takes a place in the queue; false when it is full.
+    /// Reserves a queue slot for a request that arrived at `since`; returns false if the queue is full.
     ///
-    /// A request that gets one must look for a free backend once more. `since`: When the request came.
+    /// On success, the caller must check once more for a free backend.
     package func enterQueue(loop: Int, since: UInt64) -> Bool {
         let before = self.waitingTotal.wrappingAdd(1, ordering: .sequentiallyConsistent).oldValue
         guard before < self.settings.queueLimit else {
@@ -164,7 +180,9 @@ package final class PoolShared: Sendable {
         return true
     }
 
-    /// Gives the place in the queue back; `oldest` is when the oldest request came that still waits on the loop.
+    /// Releases a queue slot.
+    ///
+    /// `oldest` is the arrival time of the oldest request still queued on the loop.
     package func leaveQueue(loop: Int, oldest: UInt64) {
         self.oldestByLoop[loop].time.store(oldest, ordering: .sequentiallyConsistent)
         self.waitingTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)

@@ -1,40 +1,42 @@
 package import Balancing
 
-/// The state of a pool that the control side publishes: the table to pick from, and which backends may be used.
+/// An immutable view of a pool that the control plane publishes to the event loops.
 package struct PoolSnapshot: Sendable {
-    /// The list of backends, to whose indices all else here refers.
+    /// The backend list that all indices in the snapshot refer to.
     package let roster: PoolRoster
-    /// What event loops pick by.
+    /// The load balancing table.
     package let table: PickTable
-    /// By backend, whether it takes new requests.
+    /// Whether each backend may receive new requests.
     package let isUsable: [Bool]
-    /// By backend, whether that is so and it has a weight.
+    /// Whether each backend is usable and has a nonzero weight.
     let takesNew: [Bool]
-    /// By backend, whether checks say that it is down; a backend that is only drained or ejected is not.
+    /// Whether each backend fails its health checks.
+    ///
+    /// Draining and ejection do not count as down.
     let isDown: [Bool]
-    /// By backend, whether connections to it are kept: for new requests, or for the sessions that it still has.
+    /// Whether connections to each backend are pooled, for new requests or for its remaining sticky sessions.
     package let keepsConnections: [Bool]
-    /// By backend, whether an operator drains it.
+    /// Whether an operator is draining each backend.
     package let isDrained: [Bool]
-    /// By backend, whether streams of tcp listeners that it has are to end.
+    /// Whether each backend's TCP streams must be closed.
     package let endsStreams: [Bool]
 
-    /// Whether all backends are in use, and none has exchanges or streams that are to leave it.
+    /// Whether all backends are in use and none has requests or TCP streams that must be moved or closed.
     package var isCalm: Bool {
         !self.keepsConnections.contains(false) && !self.isDown.contains(true) && !self.endsStreams.contains(true)
     }
 
-    /// Whether a backend may come by itself that takes requests: one that is not drained and does not take any now.
+    /// Whether a backend could become usable without operator action, because it is unusable but not drained.
     package var mayRecover: Bool { self.isUsable.isEmpty || zip(self.isUsable, self.isDrained).contains { !$0 && !$1 } }
 
-    /// Whether exchanges at a backend are to leave it: checks found it down, and others can stand in.
+    /// Whether in-flight requests should abandon a backend because it is down and another is usable.
     package func mustLeave(_ index: Int) -> Bool {
         self.isDown[index] && !self.isUsable[index] && self.isUsable.contains(true)
     }
 
-    /// Whether a UDP session is to leave its backend, which takes nothing new while others do.
+    /// Whether a UDP session must leave a backend that accepts no new traffic while others do.
     ///
-    /// It is down, its drain has lasted as long as the pool lets it, or it has not answered for a while (`isSilent`).
+    /// That applies if the backend is down, past its drain deadline or has not responded for a while (`isSilent`).
     package func endsSession(at index: Int, isSilent: Bool) -> Bool {
         guard !self.takesNew[index], isSilent || self.isDown[index] || self.endsStreams[index] else { return false }
         return self.takesNew.contains(true)

@@ -2,37 +2,36 @@ package import ApusConfiguration
 import Balancing
 import Health
 
-/// A backend that has left its pool, and still has requests or streams.
+/// A backend that was removed from its pool but still has requests or TCP streams.
 package struct LeavingBackend: Sendable {
-    /// As the pool had it last.
+    /// The backend's last configuration.
     package let configured: Pool.Backend
-    /// What event loops share of it.
     package let shared: BackendShared
     let since: Duration
-    /// When the streams that it still has are ended; nil when they end by themselves.
+    /// When the remaining TCP streams are closed, or nil to let them finish.
     let end: Duration?
     var isEnded = false
 }
 
-/// Other backends for a pool that is in use.
+/// Changes to the backends of a running pool.
 ///
-/// All that is known of backends that stay is kept, their checks go on in their rhythm, and event loops keep their connections.
-/// One that leaves gets nothing new and finishes what it has; nobody checks it any more, since a server that is being stopped
-/// fails its checks long before it has finished its work.
+/// Remaining backends keep their state, check schedule and connections. A removed backend finishes its requests and
+/// gets no new ones. It is no longer checked, since a stopping server fails health checks long before it finishes its
+/// requests.
 extension PoolSupervisor {
-    /// How long an event loop may take to learn that a backend has left: until then it may send work there.
+    /// How long an event loop may still send traffic to a backend after its removal.
     private static let publishingTime = Duration.seconds(1)
 
-    /// The pool has these backends from now on.
+    /// Replaces the pool's backends.
     ///
-    /// `decisions`: What operators decided about the backends of a list; nil for nothing.
+    /// `overrides` returns the operator overrides for the new list, or nil if there are none.
     func change(to backends: [Pool.Backend], decisions: (PoolRoster) -> [BackendOverrides]?) {
         let before = self.roster
         let now = self.now()
         let roster = self.shared.change(to: backends, leaving: self.leaving.map(\.shared))
         let gone = roster.gone(from: before)
         self.keepLeaving(gone, of: before, present: roster, now: now)
-        // Backends that are found before the node starts count as having been there all the time.
+        // Backends discovered before startup do not count as newly added.
         self.setRoster(roster, gone: gone, joinedAt: self.isRunning ? now : nil)
         _ = self.note(decisions(roster))
         for (index, former) in roster.formerIndices.enumerated() {
@@ -44,15 +43,15 @@ extension PoolSupervisor {
         self.assignChecks(of: new)
         self.update()
         self.shareLimit()
-        // Otherwise first checks are spread over a second.
+        // With no backend up, check at once instead of spreading the first checks over a second.
         if !self.isAnyUp {
             for index in new { self.backends[index].checker?.checkNow() }
         }
     }
 
-    // MARK: Those that leave
+    // MARK: Removed backends
 
-    /// Remembers backends that leave, and forgets those that have no work any more or have come back.
+    /// Tracks newly removed backends, and forgets those that are idle or were added again.
     private func keepLeaving(_ gone: [Int], of before: PoolRoster, present: PoolRoster, now: Duration) {
         self.leaving.removeAll { leaving in
             present.index(of: leaving.shared) != nil
@@ -65,10 +64,10 @@ extension PoolSupervisor {
         }
     }
 
-    /// When streams are next to be ended at a backend that has left; nil for never.
+    /// The earliest pending drain deadline of a removed backend, if any.
     var nextLeavingEnd: Duration? { self.leaving.lazy.filter { !$0.isEnded }.compactMap(\.end).min() }
 
-    /// Ends the streams of backends that left as long ago as the pool lets a drain last.
+    /// Closes the TCP streams of removed backends whose drain deadline has passed.
     func endLeavingStreams(now: Duration) {
         for index in self.leaving.indices {
             guard !self.leaving[index].isEnded, let end = self.leaving[index].end, end <= now else { continue }

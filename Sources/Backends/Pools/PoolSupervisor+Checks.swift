@@ -3,15 +3,15 @@ import Gossip
 import Health
 import Logging
 
-/// Active checks: which backends this node checks, and what all results together mean.
+/// Active health checks: assigns backends to this node and combines the results of all members.
 extension PoolSupervisor {
-    /// Works out anew which backends this node checks, and begins and ends checks accordingly.
+    /// Recomputes which backends this node checks, and starts or stops checkers accordingly.
     func assignChecks() {
         guard self.isRunning, self.shared.pool.healthCheck != nil else { return }
         if self.assignChecks(of: self.backends.indices) { self.update() } else { self.scheduleNext() }
     }
 
-    /// The same for some backends; returns whether the verdict on one changed.
+    /// Recomputes the assignment for some backends and returns whether any verdict changed.
     @discardableResult
     func assignChecks(of backends: some Collection<Int>) -> Bool {
         guard self.isRunning, self.shared.pool.healthCheck != nil, !backends.isEmpty else { return false }
@@ -28,11 +28,12 @@ extension PoolSupervisor {
         return isChanged
     }
 
-    /// Applies an event to the verdict on a backend, with the present time, and does what follows; returns whether the verdict
-    /// changed, and ``update()`` has to follow.
+    /// Applies an event to a backend's health verdict.
+    ///
+    /// Returns true if it changed; the caller must then call ``update()``.
     func judge(
         _ backend: Int,
-        reason: String = "other members say so",
+        reason: String = "reported by other members",
         _ event: (inout ClusterVerdict, Duration) -> ClusterVerdict.Change
     ) -> Bool {
         let now = self.now()
@@ -43,7 +44,7 @@ extension PoolSupervisor {
         case .becameUp:
             self.backends[backend].causes.cameUp()
             self.log(backend, "backend is up", [:])
-            // It was down meanwhile, so the requests that failed say nothing of it any more: often it is a new process.
+            // Failures from before the downtime no longer count, since the backend is often a new process.
             if self.backends[backend].ejection?.end(now: now) == true { self.returned(backend) }
         case .becameDown:
             self.backends[backend].causes.wentDown(reason, now: now)
@@ -52,7 +53,7 @@ extension PoolSupervisor {
         return true
     }
 
-    /// Begins, repeats or ends this node's checks of a backend.
+    /// Starts, repeats or stops this node's checks of a backend.
     private func perform(_ checks: ClusterVerdict.Checks, backend: Int) {
         switch checks {
         case .unchanged: break
@@ -67,14 +68,14 @@ extension PoolSupervisor {
         }
     }
 
-    /// Notes whether any backend of the pool is up: where none is, this node checks all of them.
+    /// Makes this node check all backends while none is up.
     func setNeed(isUp: Bool) {
         for index in self.backends.indices where self.backends[index].verdict?.isNeeded == isUp {
             _ = self.judge(index) { $0.needed(!isUp, now: $1) }
         }
     }
 
-    /// Applies the passing of time to all verdicts; returns whether one changed.
+    /// Runs the verdicts' due timers and returns whether any verdict changed.
     func tickVerdicts(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
@@ -119,11 +120,11 @@ extension PoolSupervisor {
         self.backends[backend].checkEnded(timeout: checker.lastTimeout, now: now)
         let reason = conclusion.failure?.text(fault: checker.fault)
         if let reason { self.backends[backend].causes.failedAgain(reason) }
-        self.found(checker.history, of: backend, reason: reason ?? "other members say so")
+        self.found(checker.history, of: backend, reason: reason ?? "reported by other members")
         self.reviewLast(backend)
     }
 
-    /// Where no backend is up, one that is down goes on or ends serving, by how requests to it ended since the last check.
+    /// With no backend up, decides from recent request outcomes whether a down backend still serves as a last resort.
     private func reviewLast(_ backend: Int) {
         guard self.backends[backend].state == .down, self.shared.pool.panicThreshold == nil,
             self.backends[backend].isUsable != self.backends[backend].isBetterThanNone,
@@ -132,13 +133,13 @@ extension PoolSupervisor {
         self.updateSoon(isUrgent: true)
     }
 
-    /// Applies what this node's own checks of a backend add up to now.
+    /// Applies the result of this node's health checks of a backend.
     func found(_ history: CheckHistory, of backend: Int, reason: String) {
         let (wasHearsay, wasDoubtful) = (self.backends[backend].isHearsay, self.backends[backend].isDoubtful)
         let isChanged = self.judge(backend, reason: reason) { $0.checked(history, now: $1) }
         let isBack = history.hasSucceeded && self.endEjection(of: backend)
         let (isHearsay, isDoubtful) = (self.backends[backend].isHearsay, self.backends[backend].isDoubtful)
-        // Whether the backend is used also depends on how this node knows its state.
+        // Usability also depends on whether this node has verified the state itself.
         if isChanged || isBack || wasHearsay != isHearsay || wasDoubtful != isDoubtful {
             let isUrgent = self.backends[backend].isDown || !self.isAnyUp
             self.updateSoon(isUrgent: isUrgent)
@@ -148,16 +149,16 @@ extension PoolSupervisor {
     }
 }
 
-// MARK: Requests that fail
+// MARK: Passive health checks
 
 extension PoolSupervisor {
     /// The time between two log messages about a backend that fails and cannot be ejected.
     private static let loggingInterval = Duration.seconds(60)
 
-    /// A backend failed as often in a row as its pool tolerates, the last time like this.
+    /// Handles a backend that has reached the threshold of consecutive failures.
     package func failuresReached(backend shared: BackendShared, _ last: BackendFailure) {
         guard let backend = self.roster.index(of: shared) else { return }
-        // A check finds out whether that is so for all requests.
+        // Trigger an active check to see whether the backend fails for all requests.
         _ = self.judge(backend) { $0.failed(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
@@ -177,14 +178,14 @@ extension PoolSupervisor {
             self.backends[backend].checkCounts.ejections &+= 1
             let seconds = (until - now).nanoseconds / 1_000_000_000
             let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.text)"]
-            self.log(backend, "backend ejected: too many failures in a row", metadata)
+            self.log(backend, "backend ejected: too many consecutive failures", metadata)
             let count = self.roster.failureRules?.threshold ?? 0
-            self.backends[backend].causes.ejected("\(count) failures in a row, at last \(last.text)", now: now)
+            self.backends[backend].causes.ejected("\(count) consecutive failures, last: \(last.text)", now: now)
             self.updateSoon(isUrgent: true)
         case .limitReached:
             if let logged = self.backends[backend].limitLoggedAt, now - logged < Self.loggingInterval { break }
             self.backends[backend].limitLoggedAt = now
-            self.log(backend, "backend fails, but no more of its pool may be ejected", ["reason": "\(last.text)"])
+            self.log(backend, "failing backend not ejected: ejection limit reached", ["reason": "\(last.text)"])
         case .alreadyEjected:
             break
         }
@@ -200,7 +201,7 @@ extension PoolSupervisor {
         )
     }
 
-    /// Ends the ejections whose time is over; returns whether there were any.
+    /// Ends expired ejections and returns whether there were any.
     func endEjections(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices where self.backends[index].ejection?.tick(now: now) == true {
@@ -210,7 +211,9 @@ extension PoolSupervisor {
         return isChanged
     }
 
-    /// Ends the ejection of a backend that has passed a check, where that shows that it is back; returns whether it did.
+    /// Ends an ejection early if a passed health check proves recovery.
+    ///
+    /// Returns whether it did.
     private func endEjection(of backend: Int) -> Bool {
         guard !self.backends[backend].isDown, self.backends[backend].ejection?.checked(now: self.now()) == true else {
             return false
@@ -219,26 +222,24 @@ extension PoolSupervisor {
         return true
     }
 
-    /// Forgets the failures of a backend whose ejection is over.
+    /// Resets a backend's failure streak after its ejection.
     private func returned(_ backend: Int) {
         self.backends[backend].shared.streak.recordSuccess()
-        // No request has succeeded by that.
+        // The reset must not count as a successful request.
         _ = self.backends[backend].shared.streak.takeSuccess()
         self.backends[backend].causes.returned()
-        self.log(backend, "backend is back from its ejection", [:])
+        self.log(backend, "backend ejection ended", [:])
     }
 }
 
 extension HealthCheckStateMachine.Failure {
-    /// The reason in words, for logs and reports.
-    ///
-    /// `fault`: What else the checker has found out.
+    /// Describes the failure for logs and reports, preferring the checker's `detail`.
     fileprivate func text(fault: String?) -> String {
         switch self {
-        case .connect: fault ?? "no connection"
-        case .timeout: fault ?? "no answer in time"
+        case .connect: fault ?? "connection failed"
+        case .timeout: fault ?? "response timeout"
         case .status(let status): "status \(status)"
-        case .invalidAnswer: fault ?? "no valid answer"
+        case .invalidAnswer: fault ?? "invalid response"
         }
     }
 }

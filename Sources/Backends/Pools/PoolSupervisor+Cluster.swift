@@ -4,9 +4,9 @@ import Base
 import Gossip
 import Health
 
-/// Reports from other members of the cluster, and to them.
+/// The exchange of load and health reports with other cluster members.
 extension PoolSupervisor {
-    /// Applies which members are alive, and which of them take new work.
+    /// Updates the list of live members and their drain status.
     func apply(_ members: [ClusterView.Member]) {
         let names = Set(members.map(\.identity.name))
         for name in self.othersInFlight.keys where !names.contains(name) { self.othersInFlight[name] = nil }
@@ -15,9 +15,9 @@ extension PoolSupervisor {
         }
         let now = self.now()
         let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
-        // A node that is left alone has to use its own counts from now on, and nothing refreshes the shares any more.
+        // The last remaining node must switch to local counts now, since the periodic refresh stops.
         if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loops.offerRoom() }
-        // Where all members drain, some have to check all the same: the work that they have goes on.
+        // If all members are draining, they must still run checks for the requests in flight.
         let able = members.filter { !$0.facts.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
         guard checking != self.checkingMembers else { return }
@@ -26,9 +26,9 @@ extension PoolSupervisor {
         self.assignChecks()
     }
 
-    /// Receives what members reported to the pool's supervisor before a reload, as far as it is about the same backends.
+    /// Copies members' load reports from the previous supervisor after a reload.
     ///
-    /// They report it again within a second, and until then limits would be wrong.
+    /// Otherwise limits would be wrong for up to a second, until the members report again.
     func receiveReports(to former: PoolSupervisor) {
         let indices = self.roster.indices(in: former.roster)
         self.ownLimit = former.ownLimit
@@ -44,7 +44,7 @@ extension PoolSupervisor {
         }
     }
 
-    /// Forgets a member's reports: it is dead, has left, or began anew.
+    /// Discards the reports of a member that died, left or restarted.
     func forget(_ member: String) {
         self.othersInFlight[member] = nil
         self.shareLimit()
@@ -54,7 +54,7 @@ extension PoolSupervisor {
         if isChanged { self.update() } else { self.scheduleNext() }
     }
 
-    /// Lets picks among these backends use the cluster's counts, if the pool is shared.
+    /// Creates or updates the coordinator if the pool balances by cluster-wide counts.
     func coordinate(_ backends: [PickTable.Backend], now: Duration) {
         guard self.roster.isCoordinated, !self.isDormant else {
             self.formerCoordinator = nil
@@ -74,7 +74,7 @@ extension PoolSupervisor {
         self.coordinator = coordinator
     }
 
-    /// A member has reported what it has in flight.
+    /// Applies a member's in-flight counts.
     func receive(_ report: WaterFilling.Report, from member: String, at time: Duration) {
         // Thousands of dormant pools get an empty report every two seconds, and only the first one changes anything.
         if self.isDormant, report.counts.isEmpty, !report.hasWork, self.othersInFlight[member] != nil { return }
@@ -88,19 +88,19 @@ extension PoolSupervisor {
         if self.coordinator?.receive(report, from: member, now: time) == true { self.loops.offerRoom() }
     }
 
-    /// These members seem to have a fault of their own: their checks are not relied on.
+    /// Sets the members whose health reports are ignored.
     func distrust(_ members: Set<String>) {
         guard members != self.faultyMembers else { return }
         self.faultyMembers = members
         self.assignChecks()
     }
 
-    /// A member has reported the result of its checks of a backend; returns whether the verdict changed.
+    /// Applies a member's health report and returns whether the backend's verdict changed.
     func receive(_ observation: ClusterVerdict.Observation, about backend: Int, from member: String) -> Bool {
         self.judge(backend) { $0.heard(from: member, observation, now: $1) }
     }
 
-    /// What this node has in flight now, for the others.
+    /// Returns this node's in-flight counts for sending to other members.
     func publishLoad(at time: Duration) -> WaterFilling.Report {
         self.lookForFirstWork()
         guard !self.isDormant else { return WaterFilling.Report(counts: []) }
@@ -116,7 +116,7 @@ extension PoolSupervisor {
         )
     }
 
-    /// Brings the shares of new work up to date; returns whether there is any.
+    /// Updates the backends' traffic shares and returns whether the pool has load.
     func refresh(at time: Duration) -> Bool {
         self.lookForFirstWork()
         self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
@@ -124,7 +124,9 @@ extension PoolSupervisor {
         return self.coordinator?.isIdle == false
     }
 
-    /// Looks at how exchanges ended since the last time, 250 ms ago.
+    /// Updates the backends' success rates.
+    ///
+    /// Called every 250 ms.
     func reviewOutcomes() {
         guard self.roster.isCoordinated, !self.isDormant else { return }
         var isChanged = false
@@ -135,25 +137,26 @@ extension PoolSupervisor {
     /// Whether another member had anything in flight when it last reported.
     var hasWorkElsewhere: Bool { self.othersInFlight.values.contains { $0.contains { $0 > 0 } } }
 
-    /// What all members but this node have in flight at a backend, as they last reported.
+    /// The number of requests that other members last reported in flight at a backend.
     package func inFlightElsewhere(_ backend: Int) -> Int {
         self.othersInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }
     }
 }
 
-// MARK: Pools without work
+// MARK: Dormant pools
 
 extension PoolSupervisor {
-    /// Whether it has no coordinator and reports nothing to members, which take that for nothing in flight.
+    /// Whether the pool has no coordinator and sends no load reports, which members read as zero load.
     ///
-    /// Of thousands of Ingresses many seldom get a request. Limits have to be shared from the first request on.
+    /// This saves work with thousands of rarely used Ingresses. A pool with limits is never dormant, since they must be
+    /// shared from the first request.
     var isDormant: Bool { self.isUnused && !self.roster.hasLimits }
 
     private func lookForFirstWork() {
         if self.isUnused, self.backends.contains(where: \.hasUnreviewedWork) { self.beginUse() }
     }
 
-    /// No member has had work for it for a while.
+    /// Marks the pool as unused after a period without traffic on any member.
     func endUse() {
         guard !self.isUnused, self.shared.pool.origin != nil else { return }
         self.isUnused = true
@@ -167,7 +170,7 @@ extension PoolSupervisor {
         self.isUnused = false
         guard wasDormant, self.roster.isCoordinated else { return }
         self.update()
-        // The coordinator goes by this node's own counts until it has a report, which may take seconds for a quiet pool.
+        // Replay the known counts, since the next report for an idle pool may take seconds.
         for (member, counts) in self.othersInFlight {
             let known = counts.enumerated().map { WaterFilling.Report.Count(backend: $0, inFlight: $1) }
             self.receive(WaterFilling.Report(counts: known), from: member, at: self.now())
@@ -176,15 +179,15 @@ extension PoolSupervisor {
 }
 
 extension WaterFilling.Report {
-    /// Whether requests come, or are in flight.
+    /// Whether requests are arriving or in flight.
     var hasWork: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
 }
 
-// MARK: The pool's own `max_connections`
+// MARK: Pool-level `max_connections`
 
-/// It is shared among the cluster's members like a backend's.
+/// The pool's limit is divided among the cluster members like a backend's.
 extension PoolSupervisor {
-    /// Works out this node's part of the limit again, from what members have reported.
+    /// Recomputes this node's share of the limit from the members' reports.
     func shareLimit() {
         guard let slots = self.shared.slots, let max = self.shared.pool.maxConnections else { return }
         let limit = self.ownLimit.limit(
@@ -196,7 +199,7 @@ extension PoolSupervisor {
         if slots.setLimit(limit) { self.loops.offerRoom() }
     }
 
-    /// The members are being sent what is in flight here now.
+    /// Records the in-flight count that is being reported to other members.
     func publishLimit() {
         guard let slots = self.shared.slots else { return }
         self.ownLimit.publish(slots.count)

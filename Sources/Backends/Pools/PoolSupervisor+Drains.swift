@@ -4,12 +4,12 @@ import EventLoops
 import Gossip
 import Health
 
-/// Sessions, and streams of tcp listeners, at a backend that takes nothing new.
+/// The handling of sticky sessions and TCP streams on a backend that accepts no new traffic.
 ///
-/// `wall` is a time in milliseconds since 1970, which members' decisions are dated by.
+/// `wall` is Unix time in milliseconds, the clock used for override timestamps.
 extension SupervisedBackend {
-    /// Whether sessions may go on here: the backend works, and an operator has set its weight to 0, or drains it and the pool's
-    /// deadline has not passed.
+    /// Whether sticky sessions may continue: the backend is healthy, and has weight 0 or is draining within the
+    /// deadline.
     func mayKeepSessions(of pool: Pool, wall: UInt64) -> Bool {
         guard let sticky = pool.sticky, self.overrides.isDraining || self.weight == 0 else { return false }
         var condition = self.condition
@@ -17,10 +17,10 @@ extension SupervisedBackend {
         return condition.isUsable && self.drainEnd(after: sticky.drainDeadline).map { wall < $0 } ?? true
     }
 
-    /// Whether the streams are to end: checks find the backend down and the pool does not keep them, or its drain has lasted as
-    /// long as the pool lets it.
+    /// Whether TCP streams must close, because the backend is down and the pool closes them, or the drain deadline
+    /// passed.
     ///
-    /// A backend that is down, but used all the same since too much of the pool is down, keeps its streams and gets new ones.
+    /// A down backend that is used in panic mode keeps its streams and gets new ones.
     func mustEndStreams(of pool: Pool, wall: UInt64) -> Bool {
         guard !self.isUsable else { return false }
         if self.isDown, pool.onDown == .close { return true }
@@ -32,7 +32,7 @@ extension SupervisedBackend {
         self.drainEnd(after: pool.sticky?.drainDeadline ?? pool.drainDeadline)
     }
 
-    /// When the deadline of a drain passes; nil for never.
+    /// The time at which the drain deadline expires, if any.
     fileprivate func drainEnd(after deadline: Duration?) -> UInt64? {
         guard let deadline, self.overrides.isDraining, let drain = self.overrides.drain else { return nil }
         return drain.time.milliseconds &+ deadline.nanoseconds / 1_000_000
@@ -49,7 +49,7 @@ extension PoolSupervisor {
         return ends.filter { $0 > wall }.min().map { now + .milliseconds(Int64(clamping: $0 - wall)) }
     }
 
-    /// Whether a deadline has passed since the present snapshot.
+    /// Whether a drain deadline has passed since the current snapshot.
     var areDrainsStale: Bool {
         let (pool, wall) = (self.shared.pool, WallClock.milliseconds)
         guard pool.sticky != nil || pool.drainDeadline != nil else { return false }

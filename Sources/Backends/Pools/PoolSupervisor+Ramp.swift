@@ -1,20 +1,24 @@
 import ApusConfiguration
 import Health
 
-/// Slow start: which part of their weight backends get that have just come up.
+/// Slow start, which ramps up the weight of backends that have just come up.
 extension PoolSupervisor {
-    /// A ramp's start may move by this much without a new snapshot: members' reports of it differ by their delays.
+    /// How far a ramp's start may shift without a new snapshot.
+    ///
+    /// Members' reports differ by their network delays.
     private static let startTolerance = Duration.milliseconds(250)
 
-    /// The part of its weight that a backend gets while it warms up.
+    /// The fraction of its weight that a backend gets during slow start.
     package func warmth(_ index: Int, now: Duration) -> Double {
         self.slowStart?.factor(upSince: self.backends[index].upSince, now: now) ?? 1
     }
 
-    /// The pool's ramp; nil when it has none.
+    /// The pool's slow start ramp, if configured.
     var slowStart: SlowStartRamp? { self.shared.pool.slowStart.map { SlowStartRamp(window: $0.window) } }
 
-    /// Whether a ramp began, moved or ended since the present snapshot: members' reports do that without a change of state.
+    /// Whether a ramp began, shifted or ended since the current snapshot.
+    ///
+    /// Health reports can cause that without a state change.
     var isRampStale: Bool {
         guard self.slowStart != nil else { return false }
         return self.backends.contains { backend in

@@ -7,18 +7,17 @@ package import Logging
 import NIOConcurrencyHelpers
 package import NIOCore
 
-/// The control side of one pool: gathers what is known of its backends, and publishes a new snapshot when it changes.
+/// The control plane of one pool, which tracks backend state and publishes a snapshot on each change.
 ///
-/// What is known comes from this node's checks and traffic, from operators, and from the cluster: `+Checks` has what
-/// concerns health, `+Cluster` what other members report.
+/// Its inputs are local health checks, live traffic, operator overrides and cluster reports. See `+Checks` for health
+/// and `+Cluster` for reports.
 ///
 /// Confined to the control event loop.
 package final class PoolSupervisor: @unchecked Sendable {
-    /// What event loops share of the pool.
     package let shared: PoolShared
-    /// The present list of backends, whose indices are used for everything here.
+    /// The current backend list, which all indices refer to.
     package private(set) var roster: PoolRoster
-    /// What is known of each backend.
+    /// The state of each backend.
     package internal(set) var backends: [SupervisedBackend]
     let surroundings: PoolSurroundings
     let eventLoop: any EventLoop
@@ -26,44 +25,44 @@ package final class PoolSupervisor: @unchecked Sendable {
     private let logger: Logger
     var random: FastGenerator
     private(set) var isRunning = false
-    /// The next snapshot, where one is due.
+    /// Whether a new snapshot is scheduled, and how soon.
     private var pendingUpdate = PendingUpdate.none
-    /// How long the last one took to make.
+    /// The time it took to build the last snapshot.
     private var updateTime = Duration.zero
     private var timer: Scheduled<Void>?
     private var timerDue: Duration?
     private(set) var table: PickTable
-    /// Whether a backend was up at the present snapshot.
+    /// Whether any backend is up in the current snapshot.
     private(set) var isAnyUp = false
 
-    // MARK: Those that have left
+    // MARK: Removed backends
 
-    /// Backends that have left the pool, and may still have work.
+    /// Removed backends that may still have requests in flight.
     package var leaving: [LeavingBackend] = []
-    /// What was counted at backends that have left the pool.
+    /// The accumulated health check counters of removed backends.
     package private(set) var formerChecks = CheckCounts()
 
     // MARK: The cluster
 
-    /// Living members that check, this node included unless it drains.
+    /// The live members that run health checks, including this node unless it is draining.
     package var checkingMembers: [String]
-    /// Members whose reports about backends count for nothing.
+    /// Members whose health reports are ignored.
     var faultyMembers: Set<String> = []
-    /// The living members, as the coordinator knows them.
+    /// The live members, in the coordinator's format.
     var members: [WaterFilling.Member] = []
-    /// What others have in flight, by member and backend.
+    /// The in-flight counts of other members, by member name and backend index.
     var othersInFlight: [String: [Int]] = [:]
     @Boxed var coordinator: PoolCoordinator?
-    /// Whether it is a pool from outside of the file for which no member has had work lately; see ``isDormant``.
+    /// Whether the pool is defined outside the configuration file and has had no recent traffic; see ``isDormant``.
     var isUnused: Bool
-    /// The coordinator of the list before, with the indices that the present backends had there, until there is a new one.
+    /// The previous list's coordinator and each current backend's index in it, kept until a new coordinator exists.
     @Boxed var formerCoordinator: (PoolCoordinator, indices: [Int?])?
-    /// This node's part of the pool's own `max_connections`.
+    /// This node's share of the pool-level `max_connections`.
     var ownLimit = SharedLimit()
 
-    /// The supervisor of a pool, which begins with ``start()``.
+    /// Creates a supervisor, which is inactive until ``start()``.
     ///
-    /// `previous`: The supervisor before a reload, from which is taken over what is known of the backends that stay.
+    /// On a reload, remaining backends inherit their state from `previous`.
     package init(
         shared: PoolShared,
         surroundings: PoolSurroundings,
@@ -104,24 +103,26 @@ package final class PoolSupervisor: @unchecked Sendable {
             reusing: previous?.table,
             cursor: previous == nil ? Self.cursor(surroundings, seed: seed) : nil
         )
-        // The checkers so far go on for the supervisor before, until this one starts.
+        // The existing checkers keep running for the previous supervisor until this one starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
         self.rebuild()
-        // A host may have moved together with the reload.
+        // A host name's addresses may have changed along with the reload.
         for backend in self.backends where backend.shared.setAddresses(of: backend.configured) {
             loops.moved(backend.shared)
         }
     }
 
-    /// The start of round robin: each node of a cluster has its own, so that they go round out of step; a node by itself begins
-    /// anywhere.
+    /// Returns the initial round robin position.
+    ///
+    /// It differs per cluster node to avoid lockstep, and is random without a cluster.
     private static func cursor(_ surroundings: PoolSurroundings, seed: UInt64) -> RoundRobinCursor {
         surroundings.isClustered ? RoundRobinCursor(node: surroundings.nodeName) : RoundRobinCursor(phase: seed)
     }
 
-    /// The records of the backends of a list.
+    /// Builds the state records for a backend list.
     ///
-    /// `indices`: By backend, its index in `former`; nil for a new one. `joinedAt`: When the new ones came; nil when nobody knows.
+    /// `indices` maps each backend to its index in `former`, or nil if it is new. `joinedAt` is when the new ones were
+    /// added, if known.
     private static func records(
         of roster: PoolRoster,
         former: [SupervisedBackend],
@@ -140,9 +141,9 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
     }
 
-    /// Applies another list of the same pool; ``update()`` has to follow.
+    /// Switches to a new backend list; the caller must then call ``update()``.
     ///
-    /// `gone`: Indices of those that have left. `joinedAt`: When the new ones came; nil when nobody knows.
+    /// `gone` holds the indices of removed backends. `joinedAt` is when the new ones were added, if known.
     func setRoster(_ roster: PoolRoster, gone: [Int], joinedAt: Duration?) {
         for index in gone {
             self.backends[index].checker?.stop()
@@ -172,7 +173,7 @@ package final class PoolSupervisor: @unchecked Sendable {
 
     package var snapshot: PoolSnapshot {
         var lists: [[Bool]] = []
-        /// Equal lists share their memory; in most pools each says the same of all backends.
+        /// Shares the storage of equal arrays; in most pools, each is all true or all false.
         func list(_ holds: (SupervisedBackend) -> Bool) -> [Bool] {
             let list = self.backends.map(holds)
             if let known = lists.first(where: { $0 == list }) { return known }
@@ -197,7 +198,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.scheduleNext()
     }
 
-    /// Ends all checks and timers.
+    /// Stops all health checks and timers.
     package func stop() {
         self.isRunning = false
         self.pendingUpdate = .none
@@ -210,12 +211,12 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.timerDue = nil
     }
 
-    /// Applies operators' decisions; makes a new snapshot when one has changed.
+    /// Applies operator overrides and publishes a snapshot if any changed.
     func apply(_ overrides: [BackendOverrides]?) { if self.note(overrides) { self.update() } }
 
-    /// Notes operators' decisions and returns whether one is new; ``update()`` has to follow then.
+    /// Stores the overrides for each backend; nil clears them all.
     ///
-    /// `overrides`: By backend; nil where nothing is decided.
+    /// Returns true if any changed. The caller must then call ``update()``.
     func note(_ overrides: [BackendOverrides]?) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
@@ -226,32 +227,32 @@ package final class PoolSupervisor: @unchecked Sendable {
             let metadata: Logger.Metadata = [
                 "weight": "\(self.backends[index].weight)", "draining": "\(new.isDraining)",
             ]
-            self.log(index, "an operator's decision about a backend holds", metadata)
+            self.log(index, "backend override applied", metadata)
         }
         return isChanged
     }
 
-    // MARK: What follows from all that is known
+    // MARK: Snapshots
 
     /// When a new snapshot is made.
     private enum PendingUpdate: Int {
         case none
-        /// After a pause that grows with the pool.
+        /// After a delay proportional to the pool's size.
         case later
-        /// At the end of this turn of the event loop.
+        /// At the end of this event loop iteration.
         case now
     }
 
-    /// For each backend the time in which others may change, too, before there is a new snapshot.
+    /// The delay per backend during which changes are batched into one snapshot.
     private static let pauseForBackend = Duration.microseconds(10)
-    /// The shortest pause that is worth a timer.
+    /// The shortest delay that is worth a timer.
     private static let shortestPause = Duration.milliseconds(2)
 
-    /// Makes a new snapshot soon, since a backend changed: one for all that change meanwhile.
+    /// Schedules one new snapshot for all backends that change in the meantime.
     ///
-    /// `isUrgent`: Whether requests suffer until then. The snapshot is made in this turn of the event loop, since requests go to a
-    /// backend that is down, or there is none for them. Otherwise, in a large pool, it comes a moment later: when a node starts,
-    /// thousands of backends come up one after the other, and each snapshot costs as much as the pool is large.
+    /// Set `isUrgent` if requests are going to a down backend or finding none; the snapshot is then built in this event
+    /// loop iteration. Otherwise large pools wait briefly, because thousands of backends come up one by one at startup
+    /// and each snapshot takes linear time.
     func updateSoon(isUrgent: Bool) {
         let pause = Self.pauseForBackend * self.backends.count
         let isNow = isUrgent || pause < Self.shortestPause
@@ -269,7 +270,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
     }
 
-    /// Makes a new snapshot and hands it to the event loops.
+    /// Builds a snapshot and publishes it to the event loops.
     package func update() {
         let begin = Self.now
         defer { self.updateTime = Self.now - begin }
@@ -318,9 +319,9 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.shared.uncheckedCount.withLockedValue { $0 = unchecked }
     }
 
-    /// Finds out which backends may take new work.
+    /// Determines which backends may receive new traffic.
     ///
-    /// Where no other backend could, these are also ejected ones, new ones, and those that only other members found down.
+    /// The last resort includes ejected backends, new ones, and those that only other members report as down.
     private func chooseUsable(now: Duration) {
         let wasUsable = self.backends.contains(where: \.isUsable)
         let rule = PanicRule(threshold: self.shared.pool.panicThreshold)
@@ -341,15 +342,15 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
     }
 
-    // MARK: Time
+    // MARK: Timers
 
-    /// Sets the timer for whatever is due first; makes a new snapshot where the present one is out of date about ramps.
+    /// Sets the timer for the next event, or publishes a snapshot if the slow start ramps are stale.
     func scheduleNext() {
         guard self.isRunning else { return }
         guard !self.isRampStale else { return self.update() }
         let (now, slowStart) = (self.now(), self.slowStart)
         var next: Duration? = .earlier(self.nextDrainEnd(now: now), self.nextLeavingEnd)
-        // By index: an iterator would copy each of these large records.
+        // Loop by index, since an iterator would copy each large record.
         for index in self.backends.indices {
             next = .earlier(next, self.backends[index].nextEvent(slowStart, now: now))
         }
@@ -362,8 +363,9 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.timer = self.eventLoop.scheduleTask(in: delay) { supervisor.value.timePassed() }
     }
 
-    /// The same after a check that changed only when the verdict on its backend is due: to compare all for each check would cost the
-    /// square of their number.
+    /// Updates the timer for one backend's next event.
+    ///
+    /// Scanning all backends after each check would take quadratic time.
     func scheduleNext(after backend: Int) {
         guard self.slowStart == nil, let timerDue = self.timerDue else { return self.scheduleNext() }
         if let due = self.backends[backend].verdict?.nextEvent, due < timerDue { self.scheduleNext() }
@@ -380,7 +382,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         if isChanged || isRamping || self.areDrainsStale { self.update() } else { self.scheduleNext() }
     }
 
-    /// The time that everything here is measured in.
+    /// The current time of the supervisor's clock.
     package func now() -> Duration { self.surroundings.now() }
 
     /// The monotonic clock's time.

@@ -1,15 +1,15 @@
 import NIOCore
 
-/// What pools need to know of the node that they run on.
+/// The node-level settings and services that pools depend on.
 package struct PoolSurroundings: Sendable {
     /// The node's name, unique in the cluster.
     package var nodeName: String
     package var zone: String?
     /// Whether other nodes balance over the same backends.
     package var isClustered: Bool
-    /// Called with backends that no connection reaches.
+    /// Called when a backend is unreachable.
     package var connectFailures: ConnectFailures
-    /// The time that health is measured in: the monotonic clock's.
+    /// The monotonic clock used for health state.
     var now: @Sendable () -> Duration
     let checks = SharedPace()
 
@@ -28,7 +28,7 @@ package struct PoolSurroundings: Sendable {
     }
 }
 
-/// The pace of health checks, which there is from the first pool on that needs it.
+/// Creates the node's health check scheduler when the first pool needs it.
 ///
 /// Confined to the control event loop.
 final class SharedPace: @unchecked Sendable {
@@ -42,17 +42,17 @@ final class SharedPace: @unchecked Sendable {
 }
 
 extension PoolSupervisor {
-    /// The way to the event loops.
+    /// The callbacks through which a supervisor reaches the worker event loops.
     package struct Loops {
-        /// Hands a snapshot to all of them.
+        /// Sends a snapshot to all event loops.
         package var publish: (PoolSnapshot) -> Void
-        /// Lets requests that wait look for room.
+        /// Makes queued requests check for a free slot.
         package var offerRoom: () -> Void
-        /// Ends the streams that a backend still has which has left the pool.
+        /// Closes the remaining TCP streams of a removed backend.
         package var endStreams: (BackendShared) -> Void
-        /// Parts with connections to addresses that a backend has left.
+        /// Retires connections to addresses that a backend no longer has.
         package var moved: (BackendShared) -> Void
-        /// Closes connections to a backend that are kept without a request; reports on the control loop whether there were any.
+        /// Closes a backend's idle connections and reports on the control loop whether there were any.
         package var closeKept: (BackendShared, @escaping @Sendable (Bool) -> Void) -> Void
 
         package init(

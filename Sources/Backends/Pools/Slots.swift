@@ -1,25 +1,24 @@
 import Synchronization
 
-/// A limit on something that many take at a time, such as connections, over all event loops.
+/// A non-blocking semaphore shared by all event loops, used for example to limit connections.
 package final class Slots: Sendable {
     let taken = Atomic<Int>(0)
     let limit: Atomic<Int>
 
-    /// `limit`: The number of slots; nil for any number.
+    /// `limit` is the number of slots, or nil for no limit.
     package init(limit: Int? = nil) {
         self.limit = Atomic(limit ?? .max)
     }
 
-    /// How many slots are taken now; more than there are after the limit was lowered.
+    /// The number of slots in use, which can exceed a limit that was lowered.
     package var count: Int { self.taken.load(ordering: .relaxed) }
 
-    /// The number of slots; the largest integer without a limit.
+    /// The number of slots, or `Int.max` without a limit.
     package var most: Int { self.limit.load(ordering: .relaxed) }
 
-    /// How many slots could be taken now.
+    /// The number of free slots.
     package var room: Int { max(0, self.most - self.count) }
 
-    /// Whether a slot could be taken now.
     package var hasRoom: Bool { self.room > 0 }
 
     package var isLimited: Bool { self.most != .max }
@@ -40,12 +39,12 @@ package final class Slots: Sendable {
         return false
     }
 
-    /// Acquires a slot even where none is free: for something that exists already.
+    /// Acquires a slot even beyond the limit, for a resource that already exists.
     package func acquireAnyway() { self.taken.wrappingAdd(1, ordering: .relaxed) }
 
     package func release() {
         let left = self.taken.wrappingSubtract(1, ordering: .relaxed).newValue
-        assert(left >= 0, "more slots were given back than taken")
+        assert(left >= 0, "more slots were released than acquired")
     }
 
     /// Changes the number of slots; returns whether there are more than before.

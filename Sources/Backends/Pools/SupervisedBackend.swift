@@ -4,63 +4,63 @@ package import Base
 package import Gossip
 package import Health
 
-/// All that the control side knows of one backend of a pool.
+/// The control plane's state for one backend.
 ///
-/// Whatever is added here goes on when the pool's list changes and after a reload:
-/// ``init(_:in:former:rules:joinedAt:)`` makes the new record, and names what does not go on.
+/// All properties survive backend list changes and reloads, unless ``init(_:in:former:rules:joinedAt:)`` resets them.
 package struct SupervisedBackend: Sendable {
-    /// The pool's list and its index there, which take less memory than a copy of its entry.
+    /// A reference into the pool's configured backends, which takes less memory than a copy.
     private var entry: (list: [Pool.Backend], index: Int)
-    /// What event loops share of it.
     package let shared: BackendShared
-    /// When it joined the pool while that was in use; nil for one that was there from the beginning.
+    /// When the backend was added to the running pool, or nil if it was present at startup.
     @Boxed private(set) var joinedAt: Duration?
-    /// What the checks of the cluster, or of this node alone, say; nil without a health check.
+    /// The combined result of this node's and the cluster's health checks; nil without a health check.
     @Boxed var verdict: ClusterVerdict?
-    /// This node's own checks; nil while it makes none.
+    /// The local health checker, or nil while this node does not check the backend.
     var checker: HealthChecker?
     package var checkCounts = CheckCounts()
     var overload = OverloadDetector()
-    /// When it last passed a check of this node.
+    /// When the backend last passed a local health check.
     @Boxed package var passedCheckAt: Duration?
     package var causes = DownCauses()
     package var overrides = BackendOverrides()
-    /// Nil until its requests have failed often enough for an ejection.
+    /// Nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
-    /// When it was last logged that it fails and cannot be ejected.
+    /// When the ejection limit was last logged for this backend.
     @Boxed var limitLoggedAt: Duration?
-    /// How its exchanges ended until the last review.
+    /// The request totals at the last success rate update.
     var totals: BackendLoad.Totals
     var successFactor = SuccessFactor()
 
-    // MARK: As of the present snapshot
+    // MARK: As of the current snapshot
 
     package var state = BackendState.unchecked
-    /// Whether it takes new work: more than those that are up do where too much is down.
+    /// Whether the backend receives new traffic.
+    ///
+    /// In panic mode, this includes backends that are not up.
     var isUsable = false
-    /// Whether it serves the sessions that it has although it takes no new work.
+    /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsSessions = false
     /// When a drain ends the sessions and streams that are left, in milliseconds since 1970; nil for never.
     @Boxed package var sessionsEnd: UInt64?
-    /// Whether streams that it has are to end.
+    /// Whether the backend's TCP streams must be closed.
     var endsStreams = false
-    /// Since when it has been up; nil in a pool without a slow start.
+    /// When the backend came up; nil without slow start.
     @Boxed var rampStart: Duration?
 
-    /// What holds for all backends of a pool.
+    /// The settings common to all backends of a pool.
     struct Rules {
         let nodeName: String
         let check: HealthCheck?
-        /// Whether results from before say anything: another kind of check asks for something else.
+        /// Whether the kind of health check is unchanged, so that earlier results still apply.
         let isSameCheck: Bool
         let canEject: Bool
         let now: Duration
     }
 
-    /// The record of a backend in a new list, or after a reload.
+    /// Creates a backend's record after a list change or reload.
     ///
-    /// `former`: The record until now, from which everything is taken over that is not named here; nil for a new backend.
-    /// `joinedAt`: When the backend came, if it is new and the pool was in use.
+    /// State is inherited from `former`, which is nil for a new backend. `joinedAt` is when a new backend was added to
+    /// the running pool.
     init(
         _ index: Int,
         in roster: PoolRoster,
@@ -79,7 +79,7 @@ package struct SupervisedBackend: Sendable {
         self.causes.setLost(self.isLost, now: rules.now)
     }
 
-    /// A backend of which nothing is known.
+    /// Creates the record of a new backend.
     private init(_ index: Int, in roster: PoolRoster, joinedAt: Duration?) {
         self.entry = (roster.configured, index)
         self.shared = roster.backends[index]
@@ -94,7 +94,7 @@ package struct SupervisedBackend: Sendable {
             verdict.timing = timing
             return verdict
         }
-        // A backend that was in use goes on serving until a new check finds it down.
+        // A backend that was in use keeps serving until the new check marks it down.
         let wasInUse = former.map { $0.isUsable || $0.keepsSessions } ?? false
         return ClusterVerdict(
             own: rules.nodeName,
@@ -106,7 +106,7 @@ package struct SupervisedBackend: Sendable {
     }
 }
 
-// MARK: What follows from it
+// MARK: Derived state
 
 extension SupervisedBackend {
     package var configured: Pool.Backend { self.entry.list[self.entry.index] }
@@ -115,16 +115,20 @@ extension SupervisedBackend {
 
     var weight: Int { self.overrides.weight(configured: self.configured.weight) }
 
-    /// Whether its host name has no address, so that nothing can be sent there.
+    /// Whether the backend's host name has no address.
     var isLost: Bool { self.configured.isLost }
 
-    /// Whether checks say that it is down; one that is only drained or ejected is not.
+    /// Whether the backend fails its health checks.
+    ///
+    /// Draining and ejection do not count as down.
     var isDown: Bool { self.verdict?.state == .down }
 
-    /// Whether it is down because others say so, and this node's own checks have confirmed it once at most.
+    /// Whether other members report the backend as down and at most one local check has confirmed it.
     var isDoubtful: Bool { self.verdict?.isDoubtful ?? false }
 
-    /// Whether it is up only because others say so, as at a start: this node may not be able to reach it.
+    /// Whether only other members report the backend as up, as at startup.
+    ///
+    /// This node may be unable to reach it.
     var isHearsay: Bool { self.verdict.map { $0.state == .up && !$0.isReached } ?? false }
 
     var condition: BackendCondition {
@@ -136,25 +140,26 @@ extension SupervisedBackend {
         )
     }
 
-    /// Since when it has been up; nil when nobody saw it come up.
+    /// When the backend came up, or nil if no member saw that.
     ///
-    /// Without checks it is up since it joined the pool.
+    /// Without health checks, this is when it was added to the pool.
     var upSince: Duration? { self.verdict.map(\.upSince) ?? self.joinedAt }
 
-    /// Whether it may serve although it is not up, where no other backend can.
+    /// Whether the backend may serve without being up if no other backend can.
     var isBetterThanNone: Bool {
         switch self.state {
         case .ejected: true
         case .down: self.isDoubtful || self.isOverloaded
-        // The first check of a new one is under way.
+        // A newly added backend is awaiting its first check.
         case .unchecked: self.joinedAt != nil
         case .up, .draining: false
         }
     }
 
-    /// Whether it serves before its first check has ended, since a backup of that tier would get the work otherwise.
+    /// Whether the backend serves before its first check result, because a backup in `tier` would otherwise get the
+    /// traffic.
     ///
-    /// At a start it is chance whose check ends first, and a standby database must not get writes by chance.
+    /// At startup, checks finish in random order, and a standby database must not receive writes by accident.
     func goesBefore(tier: Int) -> Bool {
         self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
     }
@@ -178,13 +183,13 @@ extension SupervisedBackend {
         self.overload.requestSucceeded()
     }
 
-    /// When time alone changes something about it; nil for never.
+    /// The time of the backend's next timer-driven change, if any.
     func nextEvent(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
         let step = slowStart?.nextStep(upSince: self.rampStart, now: now)
         return .earlier(self.ejection?.until, .earlier(self.verdict?.nextEvent, step))
     }
 
-    /// What the pool's table picks by; `warmth`: the part of its weight that it gets while it warms up.
+    /// Returns the backend's entry for the load balancing table.
     func choice(warmth: Double, isNear: Bool) -> PickTable.Backend {
         var choice = PickTable.Backend(
             name: self.shared.name,
@@ -200,7 +205,7 @@ extension SupervisedBackend {
         return choice
     }
 
-    /// Looks at how exchanges ended since the last time; returns whether the backend gets another share of the work for it.
+    /// Updates the success rate and returns whether the backend's traffic share changed.
     mutating func reviewOutcomes() -> Bool {
         let totals = self.shared.load.totals
         let failed = totals.failed &- self.totals.failed
@@ -209,10 +214,9 @@ extension SupervisedBackend {
         return self.successFactor.tick(successes: ended - failed, failures: failed)
     }
 
-    /// Whether exchanges are in flight, or have ended since the last review.
+    /// Whether requests are in flight or have finished since the last success rate update.
     var hasUnreviewedWork: Bool { self.shared.load.inFlight > 0 || self.shared.load.totals.ended != self.totals.ended }
 
-    /// Begins anew with reviews, as if no exchange had ended yet.
     mutating func forgetOutcomes() { (self.totals, self.successFactor) = (self.shared.load.totals, SuccessFactor()) }
 
     /// Applies an event to the verdict; nil without one.
@@ -220,7 +224,7 @@ extension SupervisedBackend {
         now: Duration,
         _ event: (inout ClusterVerdict, Duration) -> ClusterVerdict.Change
     ) -> ClusterVerdict.Change? {
-        // Successful requests count before anything that may take the backend out.
+        // Record successful requests before any event that could mark the backend down.
         self.collectSuccess(now: now)
         return self.verdict?.apply(event, now: now)
     }
@@ -232,7 +236,7 @@ extension ClusterVerdict {
     }
 }
 
-/// What operators have decided about one backend and not taken back.
+/// The active operator overrides of one backend.
 package struct BackendOverrides: Sendable, Equatable {
     @Boxed package var weight: Decision?
     @Boxed package var drain: Decision?
@@ -242,19 +246,18 @@ package struct BackendOverrides: Sendable, Equatable {
         self.drain = drain
     }
 
-    /// The weight in force where the configuration says `configured`.
+    /// Returns the overridden weight, or else `configured`.
     package func weight(configured: Int) -> Int {
         self.weight?.value.map { min(Int($0), 256) } ?? configured
     }
 
-    /// Whether it takes no new work.
     var isDraining: Bool { self.drain?.value.map { $0 > 0 } ?? false }
 }
 
 package struct CheckCounts: Sendable, Equatable {
     package var successes: UInt64 = 0
     package var failures: UInt64 = 0
-    /// Times that live traffic took it out.
+    /// The number of ejections by passive health checks.
     package var ejections: UInt64 = 0
 
     package init() {}

@@ -1,9 +1,9 @@
 import Cryptography
 
-/// A key of one pool's sticky cookies: turns backends into tags that reveal nothing to others, and signs cookies.
+/// A pool's key for signing sticky cookies and deriving opaque backend tags.
 ///
-/// It is derived from a shared secret, the pool's and the cookie's name (HKDF-SHA256, RFC 5869), so that a cookie of another
-/// pool, or of another name, is as good as forged. Pure: no clock, no random source.
+/// It is derived from a shared secret, the pool name and the cookie name (HKDF-SHA256, RFC 5869), so a cookie is
+/// invalid under any other pool or name. Uses no clock or random source.
 struct StickyKey: Sendable {
     /// A tag that stands for a backend in cookies: 12 bytes of a keyed hash of its name.
     struct Tag: Hashable, Sendable {
@@ -15,20 +15,20 @@ struct StickyKey: Sendable {
     struct Content: Equatable, Sendable {
         /// The tag of the session's backend.
         var tag: Tag
-        /// When the cookie was written, in seconds since 1970.
+        /// When the cookie was issued, in Unix seconds.
         var issued: UInt32
     }
 
-    /// Bytes of a cookie's content and signature.
+    /// The size in bytes of a cookie's content and signature.
     private static let sealedLength = Tag.length + 4 + macLength
-    /// Characters of a cookie.
+    /// The length of a cookie value in base64url characters.
     static let textLength = (sealedLength * 4 + 2) / 3
     private static let macLength = 16
 
     private let codes: HMACSHA256
 
     init(secret: SymmetricKey, pool: String, cookie: String) {
-        // Each name follows its length, so that no two pairs give the same bytes.
+        // Length prefixes make the encoding of the two names unambiguous.
         var names: [UInt8] = []
         for name in [pool, cookie] {
             names.append(UInt8(truncatingIfNeeded: name.utf8.count))

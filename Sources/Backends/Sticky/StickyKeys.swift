@@ -1,7 +1,7 @@
 package import ApusConfiguration
 package import Gossip
 
-/// Finds the keys of all pools that have sticky cookies, by the pools' names.
+/// Loads the sticky cookie keys of all pools, by pool name.
 ///
-/// Called at the start and for each reload, and may block. What it throws says what is wrong with a file.
+/// Called at startup and on each reload. It may block, and throws if a key file is invalid.
 package typealias StickyKeys = @Sendable (Configuration) throws -> [String: KeyRing]

@@ -2,25 +2,25 @@ import Balancing
 import Base
 package import HTTPWire
 
-/// The session that a request's cookies name, and what became of it.
+/// A request's sticky session and the result of routing it.
 package struct StickySession {
-    /// What became of a request in a pool with sticky cookies, as the metric names it.
+    /// The outcome of sticky routing, as labelled in metrics.
     package enum Result: UInt8, CaseIterable {
-        /// It came with a cookie and was answered by the backend that this names.
+        /// The backend named by the cookie responded.
         case kept
-        /// It came without a cookie.
+        /// The request had no sticky cookie.
         case new
-        /// Its cookie was forged, damaged, too old, or another pool's.
+        /// The cookie was forged, corrupt, expired or issued for another pool.
         case invalid
-        /// Its backend is not in the pool any more.
+        /// The cookie's backend is no longer in the pool.
         case removed
-        /// Its backend is down or ejected.
+        /// The cookie's backend is down or ejected.
         case down
-        /// Its backend has been drained for longer than the deadline.
+        /// The cookie's backend is past its drain deadline.
         case drained
-        /// Its backend is at its limit.
+        /// The cookie's backend is at its connection limit.
         case full
-        /// Its backend was tried and did not answer.
+        /// The cookie's backend was tried and did not respond.
         case failed
 
         package var name: StaticString {
@@ -37,25 +37,29 @@ package struct StickySession {
         }
     }
 
-    /// The index of the backend that a valid cookie names, in the list of its table.
+    /// The index of the backend named by a valid cookie.
     package var backend: Int?
-    /// The indices of all backends of the entry that the cookie names instead: it is from before the entry had several addresses.
+    /// The backend indices of the configuration entry that the cookie names, if it was issued before the entry had
+    /// several addresses.
     package var entry: [Int] = []
-    /// When the node's own cookie was written, in seconds since 1970.
+    /// When Apus issued the cookie, in Unix seconds.
     var issued: UInt32 = 0
-    /// What became of the session so far.
     package var result = Result.new
-    /// The key by which a substitute is chosen, the same on every node; nil where the pool's algorithm chooses.
+    /// The hash key that selects the same fallback backend on every node.
+    ///
+    /// Nil leaves the choice to the pool's algorithm.
     package var substituteKey: UInt64?
-    /// Whether a cookie of the name came at all, so that it has to be taken out.
+    /// Whether the request has a sticky cookie, valid or not, that must be stripped.
     package var hasCookie = false
-    /// Whether the client should get its cookie anew, before it ends.
+    /// Whether the cookie should be reissued before it expires.
     package var isOld = false
-    /// Whether the client keeps its cookie although another backend serves: other nodes know the one that it names.
+    /// Whether other nodes know the cookie's backend, so the client keeps the cookie although another backend serves
+    /// it.
     package var isKnownElsewhere = false
 
-    /// Tells the sessions of one backend apart: their cookies differ by the second in which they were written alone, so the client's
-    /// address counts, too.
+    /// Returns a hash that distinguishes sessions of one backend.
+    ///
+    /// Their cookies differ only by issue time, so the client address is included.
     package func key(of client: RequestClient) -> UInt64 {
         let values = (client.address?.high ?? 0, client.address?.low ?? 0, UInt64(issued))
         return withUnsafeBytes(of: values) { XXH64.hash($0) }

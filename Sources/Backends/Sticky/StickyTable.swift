@@ -5,48 +5,50 @@ import Gossip
 package import HTTPWire
 package import Routing
 
-/// Finds backends by a pool's sticky cookies, the same on every node that has the same keys and backends.
+/// Maps a pool's sticky cookies to backends, identically on all nodes with the same keys and backends.
 package final class StickyTable: Sendable {
-    /// The most cookies of the right name that are read: a client may send several, as other hosts of a domain may have set some.
+    /// The maximum number of same-named cookies examined.
+    ///
+    /// Other hosts of the domain may have set some too.
     private static let candidatesMax = 4
-    /// Backends that have left the pool and are remembered, at most.
+    /// The maximum number of removed backends' tags that are remembered.
     private static let formerMax = 1_024
-    /// Seconds within which all nodes of a cluster learn of a new backend that one of them knows.
+    /// The time within which all nodes of a cluster learn of a new backend.
     private static let newsTime: UInt32 = 60
 
     let kind: Sticky.Kind
     package let name: [UInt8]
-    /// Hashes of the backends' names, for the choice of a substitute.
+    /// Hashes of the backend names, used to choose a fallback backend.
     package let nameHashes: [UInt64]
     private let keys: [StickyKey]
-    /// By key: the backends that tags stand for.
+    /// For each key, the backend index by tag.
     private let backends: [[StickyKey.Tag: Int]]
-    /// By key: the indices of the backends of entries that tags stand for.
+    /// For each key, the backend indices of a configuration entry by the entry's tag.
     private let entries: [[StickyKey.Tag: [Int]]]
-    /// By backend: its tags, by key.
+    /// For each backend, its tag under each key.
     private let tags: [[StickyKey.Tag]]
-    /// By name of a backend: the same tags.
+    /// The same tags by backend name.
     private let known: [String: [StickyKey.Tag]]
-    /// Tags of backends that have left the pool.
+    /// The tags of removed backends.
     private let former: Set<StickyKey.Tag>
     private let ring: KeyRing
     /// Whether other nodes have the pool too, and may know of backends sooner.
     private let isShared: Bool
-    /// Seconds that a cookie lives; nil until the browser ends.
+    /// The cookie's lifetime in seconds, or nil for a session cookie.
     private let lifetime: UInt32?
     private let attributes: Attributes
     /// The cookie's domain, where it depends on the request; nil otherwise.
     private let domain: CompiledTemplate?
 
-    /// The end of a Set-Cookie line, with `Secure` and without.
+    /// The Set-Cookie attributes, with and without `Secure`.
     private struct Attributes: Sendable {
         var secure: [UInt8]
         var plain: [UInt8]
     }
 
-    /// A table for a list of a pool's backends.
+    /// Builds the table for a backend list.
     ///
-    /// `previous`: The table of the list before, so that tags have to be computed for new backends only.
+    /// Tags are reused from `previous`, so only those of new backends are computed.
     init(
         _ sticky: Sticky,
         pool: String,
@@ -110,14 +112,14 @@ package final class StickyTable: Sendable {
         return Attributes(secure: cookie.secure == .never ? plain : secure, plain: plain)
     }
 
-    /// Whether the cookie is the node's own, and not the application's.
+    /// Whether Apus issues the cookie rather than the application.
     package var isOwn: Bool { if case .cookie = self.kind { true } else { false } }
 
     // MARK: Requests
 
     /// Reads the session from a request's cookies.
     ///
-    /// `now`: Seconds since 1970.
+    /// `now` is in Unix seconds.
     package func read(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
         var session = StickySession()
         var candidates = 0
@@ -171,7 +173,7 @@ package final class StickyTable: Sendable {
         }
     }
 
-    /// Finds the backend that a tag stands for, if that is still there.
+    /// Looks up the backend for a tag and records the result in `session`.
     private func settle(_ tag: StickyKey.Tag, _ session: inout StickySession, keys: ClosedRange<Int>? = nil) {
         for place in keys ?? 0...(self.keys.count - 1) {
             guard let backend = self.backends[place][tag] else { continue }
@@ -189,14 +191,14 @@ package final class StickyTable: Sendable {
         session.result = self.isOwn ? .removed : .invalid
     }
 
-    /// Chooses one of an entry's backends for a session: always the same one for a key, as long as the backend is there.
+    /// Chooses one of an entry's backends by rendezvous hashing, so a key keeps its backend while that exists.
     package func choice(of entry: [Int], key: UInt64) -> Int? {
         entry.max { one, other in
             (key ^ self.nameHashes[one]) &* Self.spread < (key ^ self.nameHashes[other]) &* Self.spread
         }
     }
 
-    /// 2^64 over the golden ratio: multiples of it lie far apart.
+    /// 2^64 divided by the golden ratio, for Fibonacci hashing.
     private static let spread: UInt64 = 0x9E37_79B9_7F4A_7C15
 
     // MARK: Responses
@@ -204,7 +206,9 @@ package final class StickyTable: Sendable {
     /// Whether the cookie's domain depends on the request.
     package var hasDomain: Bool { self.domain != nil }
 
-    /// The attribute Domain, where it depends on the request; empty otherwise, and where the request's values make no domain.
+    /// Returns the request-dependent `Domain` attribute.
+    ///
+    /// Empty if the domain is static or the template yields an invalid one.
     package func domain(for request: RequestView) -> [UInt8] {
         guard let domain = self.domain?.text(TemplateValues(request: request)), Names.isDomain(domain) else {
             return []
@@ -212,10 +216,9 @@ package final class StickyTable: Sendable {
         return Array("; Domain=\(domain)".utf8)
     }
 
-    /// The lines of a response that send the client to a backend from now on: the cookie, and that no cache may give it to
-    /// another client.
+    /// Returns the `Set-Cookie` header that binds a client to a backend, and `Cache-Control: private`.
     ///
-    /// `domain`: See ``domain(for:)``.
+    /// `domain` comes from ``domain(for:)``.
     package func lines(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
         let sealed = self.keys[0].seal(StickyKey.Content(tag: self.tags[backend][0], issued: now))
         let attributes = isSecure ? self.attributes.secure : self.attributes.plain
@@ -223,7 +226,7 @@ package final class StickyTable: Sendable {
             + attributes + Array("Cache-Control: private\r\n".utf8)
     }
 
-    /// What is put before the value of the application's cookie when a backend sets it.
+    /// Returns the prefix added to the application's cookie value when this backend sets it.
     package func sessionTag(backend: Int) -> [UInt8] {
         SessionTag.bytes(token: Base64.encode(self.tags[backend][0].bytes, as: .url))
     }

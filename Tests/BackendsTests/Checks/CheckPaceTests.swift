@@ -55,7 +55,7 @@ import Testing
             eventLoop.execute { turn.succeed(pace.waitingCount) }
             return (turn.futureResult, checkers)
         }.get()
-        // Another task has its turn before all have begun.
+        // Another task runs before all checks have started.
         #expect(try await waiting.get() > 0)
         var checked: Set<Int> = []
         for await number in reports {
@@ -66,7 +66,7 @@ import Testing
         try await eventLoop.submit { for checker in checkers { checker.stop() } }.get()
     }
 
-    @Test("what a node did not read while it stood still says nothing of a backend", arguments: [false, true])
+    @Test("a process stall does not fail a backend's check", arguments: [false, true])
     func pause(isOver: Bool) async throws {
         let backend = try await ScriptedBackend(.hang)
         defer { withExtendedLifetime(backend) {} }
@@ -78,7 +78,7 @@ import Testing
             let checker = self.checker(endpoint, pace) { failures.append($0.failure) }
             checker.start()
             checker.checkNow()
-            // The deadline of another check was missed, then this one's comes in time.
+            // Another check's deadline is missed, and then this one fires on time.
             pace.served(due: 0, now: .max)
             checker.deadlineReached(now: 0)
             #expect(failures.isEmpty)
@@ -120,7 +120,7 @@ import Testing
         }.get()
     }
 
-    @Test("a connection that was reset before anybody looked was open", arguments: [false, true])
+    @Test("a connection reset before the first poll counts as established", arguments: [false, true])
     func reset(isRequest: Bool) async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
@@ -144,7 +144,7 @@ import Testing
     }
 
     @Test(
-        "checks that are due within some 40 ms begin together, none before its time, and short delays stay as they are"
+        "checks due within 40 ms are batched, never early, and short delays are unchanged"
     )
     func steps() {
         let now: UInt64 = 123_456_789_000

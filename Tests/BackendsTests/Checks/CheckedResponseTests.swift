@@ -5,9 +5,9 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 
-/// What a check expects of an HTTP response's body.
+/// Body matching in HTTP health checks.
 @Suite struct CheckedResponseTests {
-    /// What comes of a response that arrives in these pieces, and whose connection may end then.
+    /// Returns the outcome of a response that arrives in these chunks, optionally followed by a close.
     private func outcome(
         of pieces: [String],
         expecting content: HealthCheck.Content = .bytes(Array("fine".utf8)),
@@ -95,7 +95,7 @@ import Testing
             let whole = try self.outcome(of: [answer], closing: isClosing)
             let found = try self.outcome(of: pieces, closing: isClosing)
             // A malformed head may be known before its end.
-            if Set([found, whole].map { "\($0)" }) == ["incomplete", "wrong(nil)"] { return }
+            if Set([found, whole].map { "\($0)" }) == ["incomplete", "invalid(nil)"] { return }
             try #require(found == whole, "\(answer.debugDescription)")
         }
     }

@@ -5,7 +5,7 @@ import Testing
 @testable import Backends
 
 @Suite struct GRPCHealthAnswerTests {
-    /// What an answer comes to whose message and last fields are these.
+    /// Returns the outcome of a response with this message and these trailers.
     private func outcome(_ message: [UInt8], _ fields: String = "grpc-status: 0\r\n") -> GRPCHealthAnswer.Outcome? {
         var answer = GRPCHealthAnswer()
         var text = ByteBuffer(string: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
@@ -15,7 +15,7 @@ import Testing
             text.writeString("\r\n")
         }
         text.writeString("0\r\n\(fields)\r\n")
-        // In two pieces, as it may come.
+        // Deliver the response in two reads.
         if let part = text.readSlice(length: text.readableBytes / 2) { #expect(answer.read(part) == nil) }
         return answer.read(text)
     }
@@ -31,9 +31,9 @@ import Testing
     @Test func onlyOneThatServesIsHealthy() {
         #expect(outcome([0, 0, 0, 0, 2, 8, 1]) == .serving)
         #expect(outcome([0, 0, 0, 0, 2, 8, 2]) == .failed("gRPC: not serving"))
-        #expect(outcome([0, 0, 0, 0, 2, 8, 3]) == .failed("gRPC: it does not know the service"))
-        #expect(outcome([0, 0, 0, 0, 0]) == .failed("gRPC: it does not know its state"))
-        #expect(outcome([]) == .failed("gRPC: it does not know its state"))
+        #expect(outcome([0, 0, 0, 0, 2, 8, 3]) == .failed("gRPC: unknown service"))
+        #expect(outcome([0, 0, 0, 0, 0]) == .failed("gRPC: serving status unknown"))
+        #expect(outcome([]) == .failed("gRPC: serving status unknown"))
     }
 
     @Test func aFailedCallIsNoAnswer() {
@@ -41,17 +41,17 @@ import Testing
         #expect(outcome([], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], "") == .failed("gRPC: no status"))
-        // One that fails at once has all in its head.
+        // A trailers-only response has the status in its head.
         var answer = GRPCHealthAnswer()
         let head = ByteBuffer(string: "HTTP/1.1 200 OK\r\ngrpc-status: 5\r\nContent-Length: 0\r\n\r\n")
         #expect(answer.read(head) == .failed("gRPC: status 5"))
         var other = GRPCHealthAnswer()
         let refusal = ByteBuffer(string: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
-        #expect(other.read(refusal) == .failed("status 404 to a call of gRPC"))
+        #expect(other.read(refusal) == .failed("status 404 for a gRPC call"))
     }
 
     @Test func anAnswerHasALimit() {
-        #expect(outcome([UInt8](repeating: 0, count: 2_000)) == .failed("gRPC: no valid answer"))
+        #expect(outcome([UInt8](repeating: 0, count: 2_000)) == .failed("gRPC: invalid response"))
     }
 
     @Test func whatIsNoMessageIsNoAnswer() {
@@ -60,7 +60,7 @@ import Testing
             [0, 0, 0, 0, 2, 8, 0x81],
             [0, 0, 0, 0, 2, 15, 1], [0, 0, 0, 0, 2, 0x12, 5],
         ] {
-            #expect(outcome(message) == .failed("gRPC: no valid answer"), "\(message)")
+            #expect(outcome(message) == .failed("gRPC: invalid response"), "\(message)")
         }
     }
 
@@ -68,7 +68,7 @@ import Testing
         value < 0x80 ? [UInt8(value)] : [UInt8(value & 0x7F) | 0x80] + varint(value >> 7)
     }
 
-    /// Fields that a later version of the protocol may have stand around the one that counts.
+    /// Surrounds the status with unknown fields, as a later protocol version might.
     @Test func theLastStateOfAMessageCountsTrials() async throws {
         try await tryInputs(1_000) { maker in
             var (message, state) = ([UInt8](), UInt64(0))
@@ -88,12 +88,12 @@ import Testing
             }
             let whole = [0, 0, 0, UInt8(message.count >> 8), UInt8(message.count & 0xFF)] + message
             let expected: [GRPCHealthAnswer.Outcome] = [
-                .failed("gRPC: it does not know its state"), .serving, .failed("gRPC: not serving"),
-                .failed("gRPC: it does not know the service"), .failed("gRPC: it does not know its state"),
+                .failed("gRPC: serving status unknown"), .serving, .failed("gRPC: not serving"),
+                .failed("gRPC: unknown service"), .failed("gRPC: serving status unknown"),
             ]
             try #require(outcome(whole) == expected[Int(state)], "\(whole)")
-            // A part of it is none, and changed ones are survived.
-            if !message.isEmpty { try #require(outcome(Array(whole.dropLast())) == .failed("gRPC: no valid answer")) }
+            // A truncated message is invalid, and mutated ones must not crash.
+            if !message.isEmpty { try #require(outcome(Array(whole.dropLast())) == .failed("gRPC: invalid response")) }
             _ = outcome(maker.mutated(whole, pieces: ["\0", "\u{8}\u{1}"]))
         }
     }

@@ -6,7 +6,7 @@ import Testing
 @testable import Backends
 
 @Suite struct HealthCheckHandlerTests {
-    /// What a handler said of the bytes it got.
+    /// The results that a handler reported.
     private final class Outcome {
         var ends: [Int?] = []
     }
@@ -106,8 +106,8 @@ import Testing
 
     @Test func what_is_wrong_with_tls_is_told() throws {
         for (error, words) in [
-            (NIOSSLExtraError.failedToValidateHostname, "TLS: its certificate is not for the name"),
-            (NIOSSLError.uncleanShutdown, nil), (NIOSSLError.handshakeFailed(.sslError([])), "TLS: it speaks none"),
+            (NIOSSLExtraError.failedToValidateHostname, "TLS: backend certificate does not match"),
+            (NIOSSLError.uncleanShutdown, nil), (NIOSSLError.handshakeFailed(.sslError([])), "TLS: not supported by the backend"),
             (ChannelError.ioOnClosedChannel, nil),
         ] as [(any Error, String?)] {
             var told: [String?] = []

@@ -141,7 +141,7 @@ import Testing
     @Test func another_port_of_the_backend_may_be_asked() async throws {
         let asked = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
         guard case .ip(_, let port) = asked.endpoint else { return }
-        // Nobody listens at the backend's own.
+        // Nothing listens on the backend's regular port.
         let kind = HealthCheck.Kind.http(.init())
         let results = try await self.conclusions(of: .ip("127.0.0.1", port: 1), kind: kind, port: port)
         #expect(results.map(\.failure) == [nil])
@@ -193,7 +193,7 @@ import Testing
         #expect(counted.withLockedValue { $0 } == 0)
     }
 
-    @Test("a node that misses the deadline of a check does not find the backend late", arguments: [false, true])
+    @Test("a check timer that fires late does not count as a backend timeout", arguments: [false, true])
     func missed(isPunctualAtLast: Bool) async throws {
         let backend = try await ScriptedBackend(.answer("HTTP/1.1 200 OK\r\n\r\n"))
         let eventLoop = self.group.next()

@@ -5,12 +5,12 @@ import NIOPosix
 
 @testable import EventLoops
 
-/// A backend on loopback that treats connections as a test says.
+/// A loopback backend with scripted behavior for each connection.
 final class ScriptedBackend: Sendable {
     enum Behaviour: Sendable {
-        /// Answers when the empty line of a request has arrived, and closes.
+        /// Responds after the request head, then closes.
         case answer(String)
-        /// Sends a text when the empty line of a request has arrived, and nothing more.
+        /// Sends this text after the request head, then stays silent.
         case sayAndHang(String)
         /// Reads, and sends nothing.
         case hang
@@ -29,9 +29,9 @@ final class ScriptedBackend: Sendable {
         var waiters: [(isMet: @Sendable (State) -> Bool, promise: EventLoopPromise<Void>)] = []
     }
 
-    /// A backend that treats its first connection by `first`, all others by `then`.
+    /// Handles the first connection with `first` and the rest with `then`.
     ///
-    /// `socket`: The path of the Unix socket that it has in place of a port.
+    /// `socket` is a Unix socket path to listen on instead of a port.
     init(_ first: Behaviour, then: Behaviour? = nil, socket: String? = nil) async throws {
         let state = NIOLockedValueBox(State())
         self.state = state

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Backends
 
-@Suite("The part of acceptors")
+@Suite("Accept roles on shared sockets")
 struct SharedAcceptingTests {
     private static let second: UInt64 = 1_000_000_000
     private static let millisecond: UInt64 = 1_000_000
@@ -10,7 +10,7 @@ struct SharedAcceptingTests {
 
     private let accepting = SharedAccepting(wordLasts: .milliseconds(500))
 
-    @Test("a part that was said lately holds")
+    @Test("a recently published role applies")
     func fresh() {
         self.accepting.publish(.alone, at: 1)
         self.accepting.publish(.takes, at: Self.second)
@@ -20,13 +20,13 @@ struct SharedAcceptingTests {
         #expect(!self.accepting.takesPart(at: Self.second + 1))
     }
 
-    @Test("a node that hears nothing of its part leaves connections to its siblings")
+    @Test("a node with an expired role leaves connections to its siblings")
     func stale() {
         self.accepting.publish(.takes, at: Self.second)
         #expect(!self.accepting.takesPart(at: Self.second + 500 * Self.millisecond + 1))
     }
 
-    @Test("a node that stood still and goes on rests first, whatever it is told at once")
+    @Test("a resumed process stands by briefly regardless of its new role")
     func goingOn() {
         self.accepting.publish(.takes, at: Self.second)
         let back = 11 * Self.second
@@ -37,7 +37,7 @@ struct SharedAcceptingTests {
         #expect(self.accepting.takesPart(at: back + Self.rest))
     }
 
-    @Test("a node without siblings takes every connection, however long nothing was said")
+    @Test("the role of a node without siblings never expires")
     func alone() {
         #expect(self.accepting.takesPart(at: 100 * Self.second))
         self.accepting.publish(.alone, at: Self.second)

@@ -30,7 +30,7 @@ struct SiblingTableTests {
         return table
     }
 
-    /// The table after all have said at a time that they accept.
+    /// Returns a table in which all members have reported that they accept.
     private func speaking(_ members: [ClusterView.Member], at time: Duration = .zero) -> SiblingTable {
         var table = table(members, at: time)
         table.report(1, at: time)
@@ -38,7 +38,7 @@ struct SiblingTableTests {
         return table
     }
 
-    @Test("only instances of this host that live and accept from shared sockets are left connections")
+    @Test("connections are left only to live instances on this host that share the sockets")
     func whoTakesPart() throws {
         let own = try member("a", isReady: false, isDraining: true)
         let others = [
@@ -52,7 +52,7 @@ struct SiblingTableTests {
         #expect(speaking([own, try member("b")] + others).part(at: .zero) == .leaves)
     }
 
-    @Test("a node without shared sockets, or that has not spoken yet, goes by itself")
+    @Test("a node without shared sockets or before its first report acts alone")
     func alone() throws {
         let members = [try member("a"), try member("b")]
         var table = table(members)
@@ -64,7 +64,7 @@ struct SiblingTableTests {
         #expect(table.part(at: .zero) == .takes)
     }
 
-    @Test("a silent instance is left nothing after five intervals, until its first word")
+    @Test("a sibling is ignored after five silent intervals until it reports again")
     func silence() throws {
         let members = [try member("a", isDraining: true), try member("b")]
         var table = speaking(members)
@@ -76,7 +76,7 @@ struct SiblingTableTests {
         #expect(table.part(at: .seconds(1)) == .leaves)
     }
 
-    @Test("an instance that drains or is not ready leaves connections to better ones, as long as there are any")
+    @Test("a draining or unready instance stands by while a better sibling exists")
     func willing() throws {
         let (ready, other) = (try member("a"), try member("b"))
         let (starting, otherStarting) = (try member("a", isReady: false), try member("b", isReady: false))
@@ -91,7 +91,7 @@ struct SiblingTableTests {
         #expect(speaking([draining, otherDraining]).part(at: .zero) == .takes)
     }
 
-    @Test("an instance that began anew is left nothing before its first word")
+    @Test("a restarted sibling is ignored until its first report")
     func newEpoch() throws {
         let own = try member("a", isDraining: true)
         var table = speaking([own, try member("b")])
@@ -102,7 +102,7 @@ struct SiblingTableTests {
         #expect(table.part(at: .zero) == .leaves)
     }
 
-    @Test("readiness is as fresh as the last word")
+    @Test("a sibling's readiness goes stale without reports")
     func readiness() throws {
         let members = [
             try member("a"), try member("b"), try member("c", isReady: false, isDraining: true),

@@ -46,7 +46,7 @@ import Testing
         let backend = try await ScriptedBackend(.answer(answer), then: .sayAndHang(answer))
         for _ in 0..<4 {
             #expect(try await self.client.send(.init(self.address(backend))).body == Array("ok".utf8))
-            // The first connection ends behind its answer.
+            // The first connection closes after its response.
             _ = await backend.untilConnectionsEnded(1)
         }
         #expect(backend.accepted == 2)
@@ -54,12 +54,12 @@ import Testing
 
     @Test func what_is_wrong_is_told_in_words() async throws {
         let cases: [(ScriptedBackend.Behaviour, String)] = [
-            (.hang, "no answer in time"), (.close, "no valid answer"), (.answer("220 smtp\r\n\r\n"), "no valid answer"),
-            (.sayAndHang("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n0123456789"), "the answer is too large"),
+            (.hang, "response timeout"), (.close, "invalid response"), (.answer("220 smtp\r\n\r\n"), "invalid response"),
+            (.sayAndHang("HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n0123456789"), "response too large"),
         ]
         for (behaviour, text) in cases {
             let backend = try await ScriptedBackend(behaviour)
-            let timeout: Duration = text == "no answer in time" ? .milliseconds(100) : .seconds(30)
+            let timeout: Duration = text == "response timeout" ? .milliseconds(100) : .seconds(30)
             let request = HTTPClient.Request(try self.address(backend), timeout: timeout, sizeMax: 9)
             await #expect(throws: HTTPClient.Failure(text: text)) { try await self.client.send(request) }
             #expect(await backend.untilConnectionsEnded(1))

@@ -64,9 +64,9 @@ import Testing
         #expect(addresses.change(to: all) == false)
     }
 
-    // MARK: A round
+    // MARK: Failover
 
-    /// The addresses' ports in the order in which a connection tries them, and how that ends, when each fails so.
+    /// Fails each attempt with the next errno, and returns the ports tried and the outcome.
     private func round(_ backend: BackendShared, _ codes: [CInt], port: Int? = nil) -> String {
         var round = AddressRound(backend, port: port, timeout: 1_000, now: 0)
         var ports = ""
@@ -82,7 +82,7 @@ import Testing
     }
 
     @Test(
-        "whatever keeps a connection from an address, the next one is tried",
+        "the next address is tried after any connect error",
         arguments: [ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, ETIMEDOUT, EADDRNOTAVAIL, EAFNOSUPPORT, ECONNRESET]
     )
     func failures(code: CInt) throws {
@@ -130,7 +130,7 @@ import Testing
         #expect(self.next(late, now: 1_000)?.address == nil)
     }
 
-    /// The round with its next address, when the present one fails at a time.
+    /// Fails the current address at `now` and returns the next attempt.
     private func next(_ round: AddressRound, now: UInt64) -> AddressRound? {
         if case .next(let next) = round.failed(ChannelError.eof, now: now) { next } else { nil }
     }

@@ -9,7 +9,7 @@ import Testing
 @testable import Backends
 @testable import Routing
 
-/// What members tell a pool, and what becomes of it when they go or the configuration changes.
+/// How a pool uses members' load reports across membership and configuration changes.
 @Suite struct CoordinatedPoolTests {
     private func supervisor(_ backends: String, _ keys: String, previous: PoolSupervisor? = nil) throws
         -> PoolSupervisor
@@ -17,7 +17,7 @@ import Testing
         try Sample.supervisor("algorithm: least_connections, backends: [\(backends)], \(keys)", previous: previous)
     }
 
-    /// The cluster's side of the first member, which has this one pool.
+    /// Returns the first member's cluster bridge with this one pool.
     private func side(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterSide {
         let side = ClusterSide(
             gossipInterval: .milliseconds(100),
@@ -67,7 +67,7 @@ import Testing
         #expect(supervisor.coordinator?.policy.isCoordinated == true)
         supervisor.forget(MemberIdentity(name: "b", epoch: 1).name)
         supervisor.apply(try self.members("own"))
-        // Nobody refreshes the shares any more: frozen ones would lead everything to the heavy backend.
+        // Shares are no longer refreshed, and stale ones would send everything to the heavy backend.
         #expect(self.picks(supervisor, 100) == [20, 80])
     }
 
@@ -76,7 +76,7 @@ import Testing
         var pools = ReportedPools()
         pools.set(ListPatch(all: [supervisor]))
         var time = supervisor.now()
-        /// How often it is read in so many gossip intervals.
+        /// Returns how often the pool is sampled in this many gossip intervals.
         func reads(in intervals: Int) -> Int {
             (0..<intervals).count { _ in
                 time += .milliseconds(100)
@@ -88,7 +88,7 @@ import Testing
         #expect(reads(in: 100) < 10 && pools.isQuiet(0) && pools.counts.map(\.inFlight) == [0, 0])
         supervisor.update()
         #expect(reads(in: 100) == 100)
-        // Work that nobody has announced is found by the next look, and keeps the pool busy.
+        // The next sample finds unannounced traffic and keeps the pool active.
         _ = reads(in: 10)
         _ = self.picks(supervisor, 2)
         #expect(pools.isQuiet(0) && reads(in: 20) > 0 && pools.counts.map(\.inFlight) == [1, 1])
@@ -115,7 +115,7 @@ import Testing
             #expect(isShared(after: 30))
             load.end(nanoseconds: 1)
             #expect(isShared(after: 5) && !isShared(after: 30))
-            // A request that begins and ends between two looks.
+            // A request that starts and finishes between two samples.
             load.increment()
             load.end(nanoseconds: 1)
             supervisor.shared.activity.wake()
@@ -152,7 +152,7 @@ import Testing
         let side = self.side(of: supervisor, among: members)
         var time = supervisor.now()
         for inFlight in [5, 0] {
-            // Packets are lost for so long.
+            // Simulate packet loss for this period.
             for _ in 0..<20 {
                 time += .seconds(1)
                 _ = side.load(at: time)
@@ -191,7 +191,7 @@ import Testing
         side.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(4))
         for _ in 0..<40 { _ = slots.acquire() }
         for second in 4...5 { _ = supervisor.publishLoad(at: .seconds(second)) }
-        // What it has, and half of the rest.
+        // The node's current slots plus half of the rest.
         #expect(free() == 30)
     }
 
@@ -201,7 +201,7 @@ import Testing
         before.apply(try self.members("own", "b"))
         self.tell(before, [9, 40], from: "b")
         _ = before.publishLoad(at: before.now())
-        // The first backend goes, another comes.
+        // The first backend is removed and another is added.
         let after = try self.supervisor(#""127.0.0.1:2", "127.0.0.1:3""#, "max_connections: 101", previous: before)
         after.apply(try self.members("own", "b"))
         after.receiveReports(to: before)

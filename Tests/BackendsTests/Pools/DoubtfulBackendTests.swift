@@ -5,7 +5,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 
-/// Backends that other members took out before this node's own thresholds did.
+/// Backends that other members marked down before the local threshold was reached.
 @Suite struct DoubtfulBackendTests {
     private func supervisor(backends: Int) throws -> PoolSupervisor {
         let list = (1...backends).map { "\"127.0.0.1:\($0)\"" }.joined(separator: ", ")
@@ -31,7 +31,7 @@ import Testing
 
     private func usable(_ supervisor: PoolSupervisor) -> [Bool] { supervisor.backends.map(\.isUsable) }
 
-    /// This node's own checks fail so often in a row, then the others have the backend down.
+    /// Fails this many local checks, then has the other members report the backend as down.
     private func lose(_ backend: Int, failures: Int, _ supervisor: PoolSupervisor) {
         self.hear(supervisor, of: backend, isUp: true)
         var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
@@ -42,7 +42,7 @@ import Testing
         self.hear(supervisor, of: backend, isUp: false)
     }
 
-    @Test("one that has just served a request goes by this node's own thresholds")
+    @Test("a backend that just served a request follows the local thresholds")
     func served() throws {
         let supervisor = try self.supervisor(backends: 2)
         defer { supervisor.stop() }
@@ -59,7 +59,7 @@ import Testing
         #expect(self.states(supervisor) == [.up, .down])
     }
 
-    @Test("the last one of a pool takes requests until this node's own thresholds have it down")
+    @Test("the last backend gets requests until local checks mark it down")
     func last() throws {
         let supervisor = try self.supervisor(backends: 2)
         defer { supervisor.stop() }
@@ -115,7 +115,7 @@ import Testing
         #expect(!self.isUsable(after: .connect, supervisor))
     }
 
-    @Test("that ends with the check that reaches this node's threshold, whatever else happens")
+    @Test("last-resort use ends when the local failure threshold is reached")
     func ownThreshold() throws {
         let supervisor = try self.supervisor(backends: 1)
         defer { supervisor.stop() }

@@ -6,7 +6,7 @@ import Testing
 @testable import Backends
 @testable import Routing
 
-/// Backends that passive health took out, and what checks find out of them meanwhile.
+/// The interaction of passive ejection and active health checks.
 @Suite struct EjectedBackendTests {
     private func supervisor() throws -> PoolSupervisor {
         let supervisor = try Sample.supervisor(
@@ -19,7 +19,7 @@ import Testing
         return supervisor
     }
 
-    /// The node's checks of the first backend end like this, one after the other.
+    /// Applies these health check results to the first backend.
     private func check(_ supervisor: PoolSupervisor, _ results: Bool...) {
         let state = supervisor.backends[0].verdict?.state ?? .unchecked
         var history = CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
@@ -30,7 +30,7 @@ import Testing
         }
     }
 
-    @Test("one that was down and is up again serves at once, as after a restart")
+    @Test("an ejected backend that goes down and up again serves at once, as after a restart")
     func returns() throws {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
@@ -44,7 +44,7 @@ import Testing
         #expect(supervisor.backends[0].state == .up)
     }
 
-    /// Requests to the first backend fail like this, as often as its pool tolerates.
+    /// Makes the first backend reach the failure threshold with this failure.
     private func fail(_ supervisor: PoolSupervisor, _ failure: BackendFailure) {
         supervisor.failuresReached(backend: supervisor.roster.backends[0], failure)
         supervisor.endTurn()
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test(
-        "one that refused or broke connections serves again when a check reaches it",
+        "an ejection for connection failures ends with a passed check",
         arguments: [AnswerReason.connectionRefused, .backendUnreachable, .connectionTerminated, .responseIncomplete]
     )
     func returnsWithCheck(reason: AnswerReason) throws {
@@ -66,7 +66,7 @@ import Testing
         #expect(supervisor.backends[0].state == .up && supervisor.snapshot.isUsable[0])
     }
 
-    @Test("one whose connections break again after that check stays out, until a request has succeeded in between")
+    @Test("a repeated ejection is not ended by a check unless a request succeeded in between")
     func breaksAgain() throws {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test(
-        "one whose requests failed otherwise stays out: checks that succeed do not show why",
+        "an ejection for other failures is not ended by a passed check",
         arguments: [BackendFailure.status(503), .late, .invalid, .connection(.connectTimeout)]
     )
     func stays(failure: BackendFailure) throws {

@@ -6,7 +6,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite("First checks of a node that has begun")
+@Suite("First health checks after startup")
 struct FirstCheckTests {
     /// The supervisor of a pool with two backends that others check, too.
     private func supervisor() throws -> PoolSupervisor {
@@ -18,7 +18,7 @@ struct FirstCheckTests {
         return supervisor
     }
 
-    @Test("are awaited although others have the backends up, and whatever they find")
+    @Test("local results are awaited even if other members report the backends as up")
     func awaited() throws {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }

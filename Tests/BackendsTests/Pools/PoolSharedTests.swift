@@ -8,7 +8,7 @@ import Testing
 @testable import Backends
 
 @Suite struct PoolSharedTests {
-    /// Who is in the queue, as those who were let in count.
+    /// The queue occupancy as counted by admitted requests.
     private final class Counts: Sendable {
         let inside = Atomic<Int>(0)
         let most = Atomic<Int>(0)
@@ -51,7 +51,7 @@ import Testing
         }
         for local in 0..<3 { #expect(shared.loopWithOldest(preferring: local) == 2) }
         shared.leaveQueue(loop: 2, oldest: 20)
-        // Of equals the local one, which needs no hop; of two others the first.
+        // On a tie the local loop wins, which avoids a hop, and otherwise the first.
         #expect(shared.loopWithOldest(preferring: 2) == 2)
         #expect(shared.loopWithOldest(preferring: 1) == 1)
         #expect(shared.loopWithOldest(preferring: 0) == 1)
@@ -65,7 +65,7 @@ import Testing
         for (loop, time) in [(0, 30), (1, 20), (3, 20), (4, 40)] as [(Int, UInt64)] {
             _ = shared.enterQueue(loop: loop, since: time)
         }
-        // From a loop where nobody waits, by age.
+        // Starting from a loop without waiters, loops are ordered by their oldest request.
         let order = sequence(first: 2) { shared.loop(behind: $0) }
         #expect(order.prefix(9).map { $0 } == [2, 1, 3, 0, 4])
     }

@@ -5,7 +5,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite("Ramps that other members tell of")
+@Suite("Slow start shared between members")
 struct SharedRampTests {
     /// What the supervisor handed to the event loops.
     private final class Published {
@@ -28,7 +28,7 @@ struct SharedRampTests {
         return ["a", "b", "c"].map { supervisor.receive(observation, about: 0, from: $0) }.contains(true)
     }
 
-    @Test("a ramp that turns out to be none ends at once, without a change of state")
+    @Test("a report can end a ramp without a state change")
     func ends() throws {
         let published = Published()
         let supervisor = try self.supervisor(published)
@@ -45,7 +45,7 @@ struct SharedRampTests {
         #expect(supervisor.backends[0].rampStart == nil && !supervisor.isRampStale)
     }
 
-    @Test("members that differ by their delays cause no new snapshots")
+    @Test("reports that differ only by network delay cause no new snapshots")
     func differs() throws {
         let supervisor = try self.supervisor(Published())
         defer { supervisor.stop() }

@@ -31,7 +31,7 @@ struct SnapshotTests {
         supervisor.found(history, of: backend, reason: "status 503")
     }
 
-    @Test("there is one for all that change in a turn of the event loop")
+    @Test("changes in one event loop iteration share a snapshot")
     func together() throws {
         let supervisor = try self.supervisor(backends: 9)
         defer { supervisor.stop() }
@@ -43,11 +43,11 @@ struct SnapshotTests {
         #expect(self.published.snapshots.count == 1)
     }
 
-    @Test("a large pool waits a moment for others that come up, and not for one that goes down")
+    @Test("a large pool batches backends that come up but not one that goes down")
     func urgent() throws {
         let supervisor = try self.supervisor(backends: 1_000)
         defer { supervisor.stop() }
-        // Requests wait for the first.
+        // The first backend is urgent, since requests are waiting for it.
         self.found(true, 0, supervisor)
         supervisor.endTurn()
         #expect(self.published.snapshots.last?.isUsable.count(where: \.self) == 1)

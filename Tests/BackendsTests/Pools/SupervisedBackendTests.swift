@@ -7,7 +7,7 @@ import Testing
 @testable import Backends
 @testable import Routing
 
-@Suite("What is known of backends")
+@Suite("Backend state")
 struct SupervisedBackendTests {
     private static let keys = "health_check: {path: /health, interval: 1h}, passive_health: {max_ejected_percent: 100}"
     private static let drain = Decision(
@@ -42,23 +42,23 @@ struct SupervisedBackendTests {
         #expect(supervisor.backends.map(\.state) == [.up, .unchecked, .draining, .ejected, .down])
         #expect(supervisor.backends.map(\.checkCounts.ejections) == [0, 0, 0, 1, 0])
         let causes = supervisor.backends.map { $0.causes.first?.text }
-        #expect(causes[4] == "status 503" && causes[3]?.contains("failures in a row") == true)
+        #expect(causes[4] == "status 503" && causes[3]?.contains("consecutive failures") == true)
         #expect(causes.prefix(3) == [nil, nil, nil])
         #expect(supervisor.backends.map { $0.joinedAt != nil } == [false, true, false, false, false])
     }
 
-    @Test("goes on after a reload")
+    @Test("survives a reload")
     func reload() throws {
         let before = try self.supervisor()
         defer { before.stop() }
         let list = [4, 9, 3, 2, 1].map { "\"127.0.0.1:\($0)\"" }.joined(separator: ", ")
         let after = try Sample.supervisor("backends: [\(list)], keepalive: 3, \(Self.keys)", previous: before)
         self.expectKept(after)
-        // Each has checks of its own.
+        // Each supervisor has separate checkers.
         #expect(before.backends.allSatisfy { $0.checker != nil } && after.backends.allSatisfy { $0.checker == nil })
     }
 
-    @Test("goes on in another list of the pool")
+    @Test("survives a change of the backend list")
     func change() throws {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
@@ -74,7 +74,7 @@ struct SupervisedBackendTests {
         #expect(supervisor.formerChecks.ejections == 1)
     }
 
-    @Test("counts for nothing with another kind of check, but who was in use stays so")
+    @Test("is reset by a different kind of check, but backends in use keep serving")
     func otherCheck() throws {
         let before = try self.supervisor()
         defer { before.stop() }

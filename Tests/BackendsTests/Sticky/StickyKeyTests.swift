@@ -22,7 +22,7 @@ import Testing
             StickyKey(secret: SymmetricKey(data: Array(repeating: UInt8(7), count: 32)), pool: "api", cookie: "apus"),
             StickyKey(secret: Self.secret, pool: "web", cookie: "apus"),
             StickyKey(secret: Self.secret, pool: "api", cookie: "sid"),
-            // The same letters, divided otherwise.
+            // The same characters, split differently between pool and cookie.
             StickyKey(secret: Self.secret, pool: "apia", cookie: "pus"),
         ]
         for other in others {

@@ -43,7 +43,7 @@ import Testing
         return StickyTable(sticky, pool: pool, backends: list, ring: ring, isShared: isShared, previous: previous)
     }
 
-    /// What a table makes of Cookie fields.
+    /// Returns the session that a table reads from these Cookie headers.
     private func read(_ table: StickyTable, _ cookies: String..., now: UInt32 = now) throws -> StickySession {
         try #require(
             Sample.withRequest(fields: cookies.map { "Cookie: \($0)" }) { table.read($0, $1, now: now) }
@@ -74,7 +74,7 @@ import Testing
         #expect(session.backend == nil && session.entry == [1, 2] && session.result == .kept)
         let choices = (0..<64).compactMap { after.choice(of: session.entry, key: $0 &* 0x9E37_79B9) }
         #expect(Set(choices) == [1, 2])
-        // Where one of them is gone, the others keep theirs.
+        // Removing one backend does not move the other backends' sessions.
         for key in (0..<64).map({ UInt64($0) &* 0x9E37_79B9 }) {
             let choice = after.choice(of: [0, 1, 2], key: key)
             if choice != 0 { #expect(after.choice(of: [1, 2], key: key) == choice) }
@@ -87,9 +87,9 @@ import Testing
         let other = try Self.table(backends: ["a", "b"], isShared: true)
         let session = try self.read(other, cookie)
         #expect(session.isKnownElsewhere && session.result == .removed && session.substituteKey != nil)
-        // By then every node would know it.
+        // By then every node would know the backend.
         #expect(try !self.read(other, cookie, now: Self.now + 60).isKnownElsewhere)
-        // A node by itself has nobody to know more, and one that had the backend knows that it has gone.
+        // This does not apply to a standalone node, or to one that saw the backend's removal.
         #expect(try !self.read(try Self.table(backends: ["a"]), cookie).isKnownElsewhere)
         let had = try Self.table(backends: ["a", "new"], isShared: true)
         let without = try Self.table(backends: ["a"], isShared: true, previous: had)
@@ -202,7 +202,7 @@ import Testing
         #expect(session.backend == 2 && session.result == .kept && session.hasCookie)
         let plain = try self.read(table, "sid=abc")
         #expect(plain.backend == nil && plain.result == .new && plain.hasCookie)
-        // The substitute is the same whether or not there is a tag, and of whatever worth it is.
+        // The fallback key is the same with a valid tag, an invalid tag or none.
         #expect(plain.substituteKey != nil && plain.substituteKey == session.substituteKey)
         let forged = try self.read(table, "sid=apus1.AAAAAAAAAAAAAAAA~abc")
         #expect(forged.backend == nil && forged.result == .invalid && forged.substituteKey == plain.substituteKey)
