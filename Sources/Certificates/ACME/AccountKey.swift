@@ -1,16 +1,16 @@
 import Base
 import Cryptography
 
-/// An account at an authority, with which requests are signed.
+/// An ACME account's signing key and URL.
 struct AccountKey: Sendable, Equatable {
-    /// The customer account to which an authority binds a new ACME account (external account binding, RFC 8555, 7.3.4).
+    /// The credentials for external account binding (RFC 8555 section 7.3.4).
     struct Binding: Sendable, Equatable {
-        /// The key's identifier, as the authority shows it.
+        /// The key identifier provided by the CA.
         var keyID: String
         /// The key; never logged.
         var key: SymmetricKey
 
-        /// A binding with a key in base64, as authorities show it; nil when the text is not base64.
+        /// Parses the base64 key provided by the CA; returns nil if it is invalid.
         init?(keyID: String, text: [UInt8]) {
             let characters = text.filter { $0 > UInt8(ascii: " ") }
             guard let bytes = Base64.decodeEither(characters), !bytes.isEmpty else { return nil }
@@ -21,10 +21,10 @@ struct AccountKey: Sendable, Equatable {
 
     /// The key that signs all requests.
     var key: SigningKey
-    /// The account's URL; nil as long as there is no account.
+    /// The account's URL, or nil before registration.
     var url: String?
 
-    /// The thumbprint of the public key, which the response to every challenge ends with (RFC 7638; RFC 8555, 8.1).
+    /// The JWK thumbprint, which ends every key authorization (RFC 7638; RFC 8555 section 8.1).
     var thumbprint: String { Base64.text(of: SHA256.hash(JSONText.encode(JSONWebKey(key))), as: .url) }
 }
 
@@ -43,7 +43,7 @@ struct JSONWebKey: Codable, Equatable {
     }
 }
 
-/// Signs the bodies of requests to an authority (RFC 7515; RFC 8555, 6.2).
+/// Signs ACME request bodies as JWS (RFC 7515; RFC 8555 section 6.2).
 enum SignedMessage {
     private struct Header: Encodable {
         var alg = "ES256"
@@ -63,14 +63,14 @@ enum SignedMessage {
         private enum CodingKeys: String, CodingKey { case payload, protected, signature }
     }
 
-    /// A body signed by an account, or by its key alone as long as the account does not exist.
+    /// Signs a request body, identifying the account by `kid` or, before registration, by `jwk`.
     ///
     /// - Parameters:
-    ///   - payload: The JSON to send; empty to read what is at the URL.
-    ///   - url: The URL that the request goes to.
-    ///   - nonce: A nonce of the authority that has not been used yet.
-    ///   - account: The account that signs.
-    /// - Returns: The signed body as JSON.
+    ///   - payload: The JSON to send, or empty for POST-as-GET.
+    ///   - url: The request URL.
+    ///   - nonce: An unused nonce from the ACME server.
+    ///   - account: The signing account.
+    /// - Returns: The JWS as JSON.
     static func bytes(_ payload: [UInt8], to url: String, nonce: String, by account: AccountKey) -> [UInt8] {
         let jwk = account.url == nil ? JSONWebKey(account.key) : nil
         return bytes(payload, Header(jwk: jwk, kid: account.url, nonce: nonce, url: url)) {

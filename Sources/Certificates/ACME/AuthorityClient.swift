@@ -2,26 +2,27 @@ import ApusConfiguration
 import NIOCore
 import NIOPosix
 
-/// Sends the requests of ``OrderMachine`` to an authority, and returns the answers.
+/// Sends the requests of ``OrderMachine`` to an ACME server over HTTPS.
 struct AuthorityClient: Sendable {
-    /// Bytes of an answer at most: a certificate with its chain has some thousands.
+    /// The maximum response size in bytes.
+    ///
+    /// A certificate chain needs a few thousand.
     private static let sizeMax = 1 << 20
-    /// How long an answer may take.
     private static let timeout = Duration.seconds(30)
-    /// When to ask again about a renewal where the authority does not say.
+    /// The polling interval for renewal information if the server sends no `Retry-After`.
     private static let inquiryPause = Duration.seconds(6 * 3_600)
 
     let client: HTTPClient
 
     /// Sends a request.
     ///
-    /// - Returns: The answer, and the authority's time in seconds since 1970 where it tells that.
+    /// - Returns: The response, and its `Date` header in Unix seconds if present.
     func send(_ request: OrderMachine.Request) async throws(HTTPClient.Failure) -> (
         answer: OrderMachine.Answer, time: Int?
     ) {
-        // This holds for all URLs that the authority names, too: nobody else may read the requests and their answers.
+        // Require HTTPS for URLs supplied by the server too, to keep requests and responses confidential.
         guard let address = WebAddress(request.url), address.isSecure else {
-            throw HTTPClient.Failure(text: "the authority names \(request.url.prefix(200)), which is no URL of https")
+            throw HTTPClient.Failure(text: "ACME server URL \(request.url.prefix(200)) is not an https URL")
         }
         let answer = try await self.client.send(
             HTTPClient.Request(
@@ -49,7 +50,7 @@ struct AuthorityClient: Sendable {
         )
     }
 
-    /// The URLs in the value of a `Link` field that lead to another form of the same thing (RFC 8288).
+    /// Returns the `rel="alternate"` URLs of a `Link` header (RFC 8288).
     static func alternates(_ field: String) -> [String] {
         field.split(separator: "<").compactMap { link in
             let parts = link.split(separator: ">", maxSplits: 1)
@@ -62,22 +63,22 @@ struct AuthorityClient: Sendable {
         }
     }
 
-    /// A URL as the authority writes it, and a relative one made whole.
+    /// Resolves a possibly relative URL against the request URL.
     private static func whole(_ url: String, from address: WebAddress) -> String {
         guard WebAddress(url) == nil, let whole = address.resolving(url) else { return url }
         return "\(whole.isSecure ? "https" : "http")://\(whole.hostField)\(whole.target)"
     }
 
-    /// Seconds, or a moment (RFC 9110, 10.2.3).
+    /// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110 section 10.2.3).
     private static func pause(_ text: String, now: Int?) -> Duration? {
         if let seconds = Int(text), (0...10_000_000).contains(seconds) { return .seconds(seconds) }
         guard let moment = Timestamp.http(text), let now else { return nil }
         return .seconds(max(0, moment - now))
     }
 
-    /// Asks when to renew a certificate (RFC 9773).
+    /// Fetches a certificate's ACME Renewal Information (RFC 9773).
     ///
-    /// - Returns: What the authority suggests, nil where it does not; its time; and how long to wait with the next question.
+    /// - Returns: The suggested window if any, the server's time, and the delay before the next poll.
     func renewalWindow(
         of certificate: IssuedCertificate,
         directory: String
@@ -94,19 +95,19 @@ struct AuthorityClient: Sendable {
     }
 }
 
-/// A configured authority with the client that asks it.
+/// The settings of the configured ACME server and the HTTP client for it.
 struct AuthorityAccess: Sendable {
-    /// Time until the next attempt to make a client that could not be made.
+    /// The delay before retrying after the client could not be created.
     private static let pause = Duration.seconds(60)
 
     let settings: OrderSettings
-    /// The client that sends requests to the authority, or why there is none.
+    /// The HTTP client, or the error that prevented its creation.
     let client: Result<HTTPClient, OrderMachine.Failure>
     private let madeAt = ContinuousClock.now
 
-    /// The access for a section: the present one as long as the section, its files and the client are good.
+    /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
     ///
-    /// Works on a thread that may block, since it looks at files.
+    /// Runs on the thread pool, since it reads files.
     static func find(
         _ section: Certificates,
         after present: AuthorityAccess?,
@@ -123,12 +124,12 @@ struct AuthorityAccess: Sendable {
         do {
             self.client = .success(try HTTPClient(trusting: section.authority.authorities, eventLoop: eventLoop))
         } catch {
-            let text = "the authority cannot be asked: \(error)"
+            let text = "cannot create the ACME client: \(error)"
             self.client = .failure(OrderMachine.Failure(text: text, isTemporary: true))
         }
     }
 
-    /// Why no request can be sent to the authority; nil when one can.
+    /// Why the client could not be created, or nil if it exists.
     var trouble: String? { if case .failure(let failure) = self.client { failure.text } else { nil } }
 
     private func serves(_ section: Certificates) -> Bool {

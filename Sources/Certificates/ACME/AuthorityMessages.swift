@@ -1,18 +1,18 @@
-// The JSON documents of authorities (RFC 8555, 7.1; RFC 7807; RFC 9773), with the members that are needed here.
+// ACME's JSON objects (RFC 8555 section 7.1; RFC 7807; RFC 9773), reduced to the members that Apus uses.
 
-/// An authority's directory: the URLs for the different requests.
+/// The ACME directory, which lists the server's endpoint URLs.
 struct Directory: Decodable, Sendable, Equatable {
     var newNonce: String
     var newAccount: String
     var newOrder: String
-    /// The URL for renewal information (RFC 9773); nil when the authority offers none.
+    /// The URL for renewal information (RFC 9773), if the server offers it.
     var renewalInfo: String?
     var meta: Meta?
 
     private enum CodingKeys: String, CodingKey { case newNonce, newAccount, newOrder, renewalInfo, meta }
 
     struct Meta: Decodable, Sendable, Equatable {
-        /// The kinds of certificates that can be ordered, with a text about each.
+        /// The available certificate profiles and their descriptions.
         var profiles: [String: String]?
 
         private enum CodingKeys: String, CodingKey { case profiles }
@@ -20,20 +20,22 @@ struct Directory: Decodable, Sendable, Equatable {
 }
 
 struct AuthorityAccount: Decodable, Sendable, Equatable {
-    /// `valid`, `deactivated` or `revoked`; some authorities leave it out.
+    /// `valid`, `deactivated` or `revoked`.
+    ///
+    /// Some servers omit it.
     var status: String?
-    /// URLs at which the authority may reach the operator; missing where it does not keep or show them.
+    /// The operator's contact URLs; nil if the server does not store or return them.
     var contact: [String]?
 
     private enum CodingKeys: String, CodingKey { case status, contact }
 
-    /// Whether the authority takes no more requests of the account, for good.
+    /// Whether the account is permanently unusable.
     var isClosed: Bool { status == "deactivated" || status == "revoked" }
 }
 
-/// An order with its state.
+/// An ACME order object.
 ///
-/// What an authority may leave out in one of the states is optional here, whatever state that is.
+/// A member is optional if a server may omit it in any state.
 struct AuthorityOrder: Decodable, Sendable, Equatable {
     enum Status: String, Decodable, Sendable {
         case pending = "pending"
@@ -44,9 +46,9 @@ struct AuthorityOrder: Decodable, Sendable, Equatable {
     }
 
     var status: Status
-    /// When the authority ends the order if there is no certificate before.
+    /// When the order expires unless a certificate has been issued.
     var expires: String?
-    /// Missing, null or empty where an order is over: then it names only those that were completed.
+    /// May be missing, null or empty in a finished order, which lists only completed authorizations.
     var authorizations: [String]?
     var finalize: String?
     var certificate: String?
@@ -88,13 +90,13 @@ struct Authorization: Decodable, Sendable, Equatable {
 
     private enum CodingKeys: String, CodingKey { case identifier, status, challenges }
 
-    /// Why a proof was refused; nil where the authority does not say.
+    /// Why a challenge failed, if the server says.
     var error: AuthorityProblem? { challenges?.lazy.compactMap(\.error).first }
 }
 
-/// The problem document with which an authority refuses a request (RFC 7807; RFC 8555, 6.7).
+/// The problem document of an ACME error response (RFC 7807; RFC 8555 section 6.7).
 struct AuthorityProblem: Decodable, Sendable, Equatable {
-    /// What is wrong with one of several names.
+    /// The error for one of several identifiers.
     struct Part: Decodable, Sendable, Equatable {
         var detail: String?
         var identifier: Authorization.Identifier?
@@ -106,18 +108,17 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
         }
     }
 
-    /// Characters of a text at most.
     private static let textMax = 300
 
     var type: String?
     var detail: String?
-    /// A page on which the operator has to do something first.
+    /// The URL of a page where the operator must take action.
     var instance: String?
     var subproblems: [Part]?
 
     private enum CodingKeys: String, CodingKey { case type, detail, instance, subproblems }
 
-    /// Reads the body of a refusal; nil for one that an authority did not write, such as the error page of a proxy in between.
+    /// Parses an error response body; returns nil if it is not a problem document, such as a proxy's error page.
     static func read(_ body: [UInt8]) -> Self? {
         guard let problem = JSONText.decode(Self.self, from: body), problem.type != nil || problem.detail != nil else {
             return nil
@@ -135,7 +136,7 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
         return line.isEmpty ? "no reason given" : line
     }
 
-    /// What a body says that is no document of an authority, in one line and without the tags of HTML.
+    /// Returns a one-line excerpt of an unexpected body, without HTML tags.
     static func words(of body: [UInt8]) -> String {
         var isTag = false
         let text = String(decoding: body.prefix(2_000), as: UTF8.self).map { character -> Character in
@@ -146,7 +147,7 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
         return String(line(String(text)).prefix(100))
     }
 
-    /// A text without line breaks and other control characters, and not too long.
+    /// Removes line breaks and other control characters, and truncates the result.
     private static func line(_ text: String) -> String {
         let words = text.split { character in
             character.isWhitespace || character.unicodeScalars.contains { $0.properties.generalCategory == .control }
@@ -155,9 +156,9 @@ struct AuthorityProblem: Decodable, Sendable, Equatable {
     }
 }
 
-/// When an authority wants a certificate to be renewed (RFC 9773).
+/// The period in which the CA suggests renewing a certificate (RFC 9773).
 struct RenewalWindow: Sendable, Equatable {
-    /// The suggested window in seconds since 1970; any time in it is right.
+    /// The suggested window in Unix seconds.
     var window: ClosedRange<Int>
 
     private struct Message: Decodable {
@@ -173,7 +174,7 @@ struct RenewalWindow: Sendable, Equatable {
         private enum CodingKeys: String, CodingKey { case suggestedWindow }
     }
 
-    /// Reads an authority's answer; nil when it is not valid.
+    /// Parses a renewal information response; returns nil if it is invalid.
     init?(_ body: [UInt8]) {
         guard let message = JSONText.decode(Message.self, from: body),
             let start = Timestamp.internet(message.suggestedWindow.start),

@@ -10,7 +10,7 @@ enum JSONText {
         return (try? encoder.encode(value)).map { Array($0) } ?? []
     }
 
-    /// Decodes a value; nil when the text has none of this type.
+    /// Decodes a value, or returns nil on failure.
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) -> Value? {
         try? JSONDecoder().decode(type, from: Data(bytes))
     }

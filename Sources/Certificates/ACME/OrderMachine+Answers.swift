@@ -1,12 +1,12 @@
 import Cryptography
 
 extension OrderMachine {
-    /// There was no answer to the request, for this reason.
+    /// Handles a request that got no response.
     mutating func unanswered(_ reason: String) -> Step {
         again(after: nil, reason: reason)
     }
 
-    /// Processes the answer to the request under way.
+    /// Handles the response to the pending request.
     mutating func received(_ answer: Answer) -> Step {
         if let fresh = answer.nonce, !fresh.isEmpty { nonce = fresh }
         guard (200..<300).contains(answer.status) else { return refused(answer) }
@@ -15,7 +15,7 @@ extension OrderMachine {
             directory = JSONText.decode(Directory.self, from: answer.body)
             return directory == nil ? senseless(answer) : proceed()
         case .nonce:
-            return nonce == nil ? again(after: answer.retryAfter, reason: "the authority gives no nonce") : proceed()
+            return nonce == nil ? again(after: answer.retryAfter, reason: "ACME server sent no nonce") : proceed()
         case .signed:
             let step = use(answer)
             if step != nil { (tries, refusedNonces) = (0, 0) }
@@ -23,18 +23,18 @@ extension OrderMachine {
         }
     }
 
-    /// Processes the answer to a signed request; nil when it is not valid.
+    /// Handles the response to a signed request; returns nil if it is invalid.
     private mutating func use(_ answer: Answer) -> Step? {
         switch stage {
         case .account:
             guard let url = answer.location else { return nil }
             let state = JSONText.decode(AuthorityAccount.self, from: answer.body)
             if let state, state.isClosed {
-                return failAccount("the authority has closed the account: it is \(state.status ?? "closed")")
+                return failAccount("ACME account is \(state.status ?? "closed")")
             }
             account.url = url
             isAccountNew = true
-            // An account that was there before keeps its address (RFC 8555, 7.3.1).
+            // An existing account keeps its contact address (RFC 8555 section 7.3.1).
             let isTold = answer.status == 201 || state?.contact == email.map { ["mailto:\($0)"] }
             knownEmail = isTold ? email : nil
             stage = stageWithAccount
@@ -60,7 +60,7 @@ extension OrderMachine {
             stage = urls.count > 1 ? .tell(Array(urls.dropFirst())) : .look
             return urls.count > 1 ? proceed() : wait(answer)
         case .fetch:
-            // The caller checks the certificate. A page of a proxy in between is none, and costs no order.
+            // The caller validates the certificate. Retry on a proxy's page here, so that the order is not wasted.
             let isCertificate = String(decoding: answer.body, as: UTF8.self).contains("-----BEGIN CERTIFICATE-----")
             guard isCertificate else { return nil }
             usualChain = answer.body
@@ -70,7 +70,9 @@ extension OrderMachine {
         }
     }
 
-    /// The certificate with this chain if that is the wanted one, or else the next; with the usual one if there is none.
+    /// Finishes if `chain` is the preferred chain.
+    ///
+    /// Otherwise tries the next alternate, and finally uses the default.
     private mutating func choose(_ chain: [UInt8], from others: [String]) -> Step {
         if goal?.chain == nil || CertificateFacts.chainEnd(of: chain) == goal?.chain { return .issued(chain) }
         guard !others.isEmpty else { return .issued(usualChain) }
@@ -84,19 +86,19 @@ extension OrderMachine {
         case .ready:
             guard let url = state.finalize else { return nil }
             if case .finalize = stage {
-                // The certificate was requested already, and the order does not show it yet.
+                // The order was finalized, but its status does not show it yet.
                 stage = .look
                 return wait(answer)
             }
             guard finalizations < Self.finalizationsMax else {
-                return giveUp("the authority does not begin with the certificate")
+                return giveUp("ACME server did not start issuing after finalization")
             }
             finalizations += 1
             stage = .finalize(url)
             return proceed()
         case .valid:
             guard let url = state.certificate else {
-                remark = "the order is done, and names no certificate"
+                remark = "order is valid but has no certificate URL"
                 stage = .look
                 return wait(answer)
             }
@@ -113,13 +115,13 @@ extension OrderMachine {
             return looks == 1 ? proceed() : wait(answer)
         case .invalid:
             if let error = state.error { return refute(error) }
-            let end = state.expires.flatMap { Timestamp.internet($0) == nil ? nil : "; it was good until \($0)" } ?? ""
-            let text = "the order is over, and the authority does not say why\(end)"
+            let end = state.expires.flatMap { Timestamp.internet($0) == nil ? nil : "; expiry: \($0)" } ?? ""
+            let text = "order is invalid and the ACME server gave no reason\(end)"
             return explain(nil, rest: state.authorizations ?? [], otherwise: text)
         }
     }
 
-    /// Fails for the first reason that an authorization of an invalid order has, or with a text where none has one.
+    /// Fails with the first error in an invalid order's authorizations, or with `text` if there is none.
     private mutating func explain(_ problem: AuthorityProblem?, rest: [String], otherwise text: String) -> Step {
         if let problem { return refute(problem) }
         guard !rest.isEmpty else { return fail(text) }
@@ -134,7 +136,7 @@ extension OrderMachine {
         case .pending:
             guard let (way, challenge) = choose(among: state.challenges ?? []), let token = challenge.token else {
                 let way = goal?.challenge.rawValue ?? "challenge"
-                return fail("the authority offers no \(way) for \(state.identifier.value)")
+                return fail("ACME server offers no \(way) for \(state.identifier.value)")
             }
             if let error = challenge.error { remark = error.text }
             switch challenge.status {
@@ -142,7 +144,7 @@ extension OrderMachine {
                 let text = "\(token).\(account.thumbprint)"
                 let proof = Proof(name: state.identifier.value, token: token, authorization: text, challenge: way)
                 proofs.append((proof, challenge.url))
-            // Some authorities check a proof again only when they are told to.
+            // Some servers validate a challenge again only on request.
             case "pending":
                 if let error = challenge.error {
                     guard goal?.otherChallenge == nil else { return refute(error) }
@@ -165,9 +167,9 @@ extension OrderMachine {
 }
 
 extension OrderMachine {
-    /// The challenge by which a name is proved: the one that is under way, else one of the first kind that the authority offers.
+    /// Chooses the challenge already in progress, or else the most preferred type that the server offers.
     ///
-    /// Not all kinds are there for all names: HashiCorp Vault proves addresses on port 80 alone.
+    /// Not every type is offered for every identifier: HashiCorp Vault validates IP addresses only on port 80.
     private mutating func choose(
         among challenges: [Authorization.Challenge]
     ) -> (way: Challenge, challenge: Authorization.Challenge)? {
@@ -184,14 +186,14 @@ extension OrderMachine {
         else {
             return nil
         }
-        // With it all names have been tried in all ways that there are.
+        // The fallback type is now in use, so there is no other left to try.
         self.goal?.otherChallenge = nil
         if proofs.isEmpty { self.goal?.challenge = other }
         return (other, second)
     }
 }
 
-// MARK: Refusals
+// MARK: Error responses
 
 extension OrderMachine {
     private mutating func refused(_ answer: Answer) -> Step {
@@ -206,14 +208,14 @@ extension OrderMachine {
             return explain(nil, rest: Array(urls.dropFirst()), otherwise: text)
         }
         let isFinal = question == .signed && (400..<500).contains(answer.status) && ![408, 429].contains(answer.status)
-        // An order of an earlier attempt that does not exist any more may be answered by any page.
+        // For a resumed order that no longer exists, the server may send any error page.
         guard isFinal, problem != nil || stage == .look && isContinued else {
             return again(after: answer.retryAfter, reason: reason)
         }
         return stage == .account && problem?.kind == "unauthorized" ? failAccount(reason) : fail(reason)
     }
 
-    /// Changes what the authority has refused for a reason that can be removed here; nil for all other reasons.
+    /// Recovers from an ACME error if possible, and otherwise returns nil.
     private mutating func correct(_ problem: AuthorityProblem?, _ answer: Answer) -> Step? {
         guard let problem, question == .signed else { return nil }
         switch problem.kind {
@@ -224,13 +226,13 @@ extension OrderMachine {
             stage = .look
             return wait(answer)
         case "rateLimited":
-            // Without a time, soon is too early.
+            // Without Retry-After, end this attempt rather than retry too early.
             guard answer.retryAfter != nil else { return .failed(Failure(text: problem.text, isTemporary: true)) }
             return again(after: answer.retryAfter, reason: problem.text)
         case _ where stage == .order && goal?.replaces != nil && answer.status < 500:
             goal?.replaces = nil
             return proceed()
-        // The authority has removed or closed the account, or another authority answers at the same URL.
+        // The account was deleted or closed, or a different CA now serves this URL.
         case "accountDoesNotExist" where !isAccountNew && stage != .account,
             "unauthorized" where !isAccountNew && stage == .order:
             closedAccount = account.url
@@ -242,24 +244,26 @@ extension OrderMachine {
         }
     }
 
-    /// The authority has closed the account of this key for good, or refuses to make one.
+    /// Fails because the server has closed this key's account or will not create one.
     private mutating func failAccount(_ text: String) -> Step {
         order = nil
         return .failed(Failure(text: text, closedAccount: closedAccount))
     }
 
-    /// An answer that is not valid, such as the error page of a proxy in between: the request is repeated.
+    /// Retries after an invalid response, such as a proxy's error page.
     private mutating func senseless(_ answer: Answer) -> Step {
         let words = AuthorityProblem.words(of: answer.body)
-        let text = "an answer (status \(answer.status)) that makes no sense\(words.isEmpty ? "" : ": \(words)")"
+        let text = "invalid ACME response (status \(answer.status))\(words.isEmpty ? "" : ": \(words)")"
         return again(after: answer.retryAfter, reason: text)
     }
 
-    /// Repeats the request after a pause; gives up when the pause would be too long, or after too many attempts.
+    /// Retries the request with backoff.
+    ///
+    /// Gives up if the delay is too long or after too many attempts.
     private mutating func again(after pause: Duration?, reason: String) -> Step {
         tries += 1
         let wait = max(pause ?? .zero, .milliseconds(500) * (1 << tries))
-        // The order tells whether the certificate was requested, though the answer was lost.
+        // The response was lost, so poll the order to see whether it was finalized.
         if case .finalize = stage, question == .signed { stage = .look }
         guard wait <= Self.waitMax else {
             return .failed(Failure(text: reason, isTemporary: true, retryAfter: pause))
@@ -268,7 +272,7 @@ extension OrderMachine {
         return .wait(wait)
     }
 
-    /// Goes on although the authority does not take the email address.
+    /// Continues although the server rejected the email address.
     private mutating func leaveEmail(_ reason: String) -> Step {
         emailProblem = reason
         tries = 0
@@ -276,9 +280,9 @@ extension OrderMachine {
         return proceed()
     }
 
-    /// Ends this attempt; the next one goes on with the order.
+    /// Ends this attempt and leaves the order for the next one to resume.
     ///
-    /// An order that has led nowhere twice is given up, and a new one is placed.
+    /// An order that stalls twice is replaced with a new one.
     private mutating func giveUp(_ reason: String) -> Step {
         if stage == .contact, question == .signed { return leaveEmail(reason) }
         if case .alternates(let urls) = stage { return choose([], from: Array(urls.dropFirst())) }
@@ -287,10 +291,12 @@ extension OrderMachine {
         return .failed(Failure(text: reason, isTemporary: true))
     }
 
-    /// Whether the order is that of an earlier attempt.
+    /// Whether the order was placed by an earlier attempt.
     private var isContinued: Bool { order != nil && order == goal?.order }
 
-    /// The authority refuses a proof; where it did not find it, the name is proved in the other way by a new order.
+    /// Handles a failed challenge.
+    ///
+    /// If the CA did not find the response, places a new order with the fallback challenge type.
     private mutating func refute(_ problem: AuthorityProblem) -> Step {
         let isElsewhere = ["connection", "incorrectResponse", "tls", "unauthorized"].contains(problem.kind)
         guard let goal, let other = goal.otherChallenge, isElsewhere, finalizations == 0 else {
@@ -303,7 +309,7 @@ extension OrderMachine {
         return proceed()
     }
 
-    /// The order has failed for good.
+    /// Fails the order permanently.
     private mutating func fail(_ text: String) -> Step {
         guard isContinued else {
             order = nil
@@ -325,7 +331,7 @@ extension OrderMachine {
         stage = .order
     }
 
-    /// Reads the order again after the time that the authority names, or else after a pause that grows.
+    /// Polls the order again after `Retry-After`, or else with exponential backoff.
     private mutating func wait(_ answer: Answer) -> Step {
         looks += 1
         let own = min(Duration.seconds(5), .milliseconds(200) * (1 << min(looks, 5)))

@@ -1,22 +1,24 @@
 import Base
 import Cryptography
 
-/// Obtains a certificate from an authority (RFC 8555), or just an account there, without I/O of its own.
+/// A sans-I/O state machine that registers an ACME account and optionally orders a certificate (RFC 8555).
 ///
-/// It takes the authority's answers and returns what is to be done next. One request is under way at a time.
+/// It consumes responses and returns the next step. Only one request is pending at a time.
 struct OrderMachine: Sendable {
-    /// A request, after which ``received(_:)`` is called with the answer, or ``unanswered(_:)`` when there is none.
+    /// A request to send.
+    ///
+    /// Report the result with ``received(_:)`` or ``requestFailed(_:)``.
     struct Request: Sendable, Equatable {
         /// The HTTP methods that the protocol uses.
         enum ACMEMethod: String, Sendable { case get = "GET", head = "HEAD", post = "POST" }
 
         var method: ACMEMethod
         var url: String
-        /// Signed JSON; empty for other methods than POST.
+        /// The JWS of a POST, otherwise empty.
         var body: [UInt8] = []
     }
 
-    /// The parts of an HTTP answer that matter here.
+    /// The parts of an HTTP response that ACME uses.
     struct Answer: Sendable {
         var status: Int
         var body: [UInt8] = []
@@ -30,13 +32,13 @@ struct OrderMachine: Sendable {
         var alternates: [String] = []
     }
 
-    /// The way to prove control over a name.
+    /// The ACME challenge types, which prove control of a name.
     enum Challenge: String, Sendable, Codable {
-        /// By an HTTP answer on port 80 of the name.
+        /// An HTTP response on port 80.
         case http = "http-01"
-        /// By a certificate on port 443 of the name (RFC 8737).
+        /// A special certificate on port 443 (RFC 8737).
         case tls = "tls-alpn-01"
-        /// By a TXT record below the name.
+        /// A DNS TXT record.
         case dns = "dns-01"
     }
 
@@ -44,111 +46,116 @@ struct OrderMachine: Sendable {
     struct Proof: Sendable, Equatable {
         /// The name, without the `*.` of a wildcard.
         var name: String
-        /// The challenge's token, which the authority asks for.
+        /// The challenge token.
         var token: String
-        /// The response that the authority expects.
+        /// The key authorization that the CA expects.
         var authorization: String
-        /// The way in which the authority comes to see it.
+        /// The challenge type.
         var challenge = Challenge.http
         /// The text of the TXT record `_acme-challenge.NAME`.
         var record: String { Base64.text(of: SHA256.hash(Array(authorization.utf8)), as: .url) }
-        /// What the members know the proof by: the token, which an authority asks for by HTTP, or a text with the name.
+        /// The key under which members share the response: the type and name for TLS-ALPN-01, otherwise the token.
         var question: String { challenge == .tls ? "\(challenge.rawValue) \(name)" : token }
     }
 
-    /// The certificate that is to be obtained.
+    /// The certificate to order.
     struct Goal: Sendable {
         /// The DNS names, which may begin with `*.`, and IP addresses.
         var names: [String]
         /// The certificate signing request in DER.
         var request: [UInt8]
-        /// The URL of an earlier order with the same signing request, which is to be continued; nil to place a new one.
+        /// The URL of an earlier order with the same CSR to resume, or nil to place a new one.
         var order: String?
-        /// The identifier (RFC 9773) of the certificate that this one replaces; authorities may have higher limits for renewals.
+        /// The identifier (RFC 9773) of the certificate being replaced.
+        ///
+        /// CAs may have higher rate limits for renewals.
         var replaces: String?
-        /// The way to prove control over the name.
+        /// The preferred challenge type.
         var challenge: Challenge
-        /// Another way, which is tried when the authority does not find the proof.
+        /// The challenge type to try if the CA cannot find the first response.
         var otherChallenge: Challenge?
-        /// The kind of certificate, as the authority names it; nil for its usual one.
+        /// The ACME certificate profile, or nil for the CA's default.
         var profile: String?
-        /// The common name of the authority that the chain is to lead to; nil for any.
+        /// The common name of the preferred chain's root CA, or nil for any.
         var chain: String?
     }
 
-    /// What the caller is to do next.
+    /// The caller's next action.
     enum Step: Sendable, Equatable {
         case send(Request)
         /// Wait, then call ``OrderMachine/resume()``.
         case wait(Duration)
-        /// Publish these where the authority looks for them, then call ``OrderMachine/resume()``.
+        /// Publish these challenge responses, then call ``OrderMachine/resume()``.
         case prove([Proof])
-        /// Nothing more: the account exists, and no certificate was asked for.
+        /// Finished: the account exists and no certificate was requested.
         case registered
-        /// Nothing more: this is the certificate with its chain, in PEM.
+        /// Finished with this PEM certificate chain.
         case issued([UInt8])
-        /// Nothing more: there is no certificate.
+        /// Finished without a certificate.
         case failed(Failure)
     }
 
-    /// Why there is no certificate.
+    /// Why an order failed.
     struct Failure: Error, Sendable, Equatable {
         /// The reason in one line, for operators.
         var text: String
         /// Whether the order can be continued later.
         var isTemporary = false
-        /// How long the authority asks to wait before the next request.
+        /// The delay that the server requested before the next attempt.
         var retryAfter: Duration?
-        /// The URL of an account that the authority has closed, so that a new one is needed; nil for all other failures.
+        /// The account's URL, if the server has closed it and a new account is needed.
         var closedAccount: String?
     }
 
-    /// What the next signed request is for.
+    /// The purpose of the next signed request.
     enum Stage: Sendable, Equatable {
-        /// The account is created, or found by its key.
+        /// Create the account, or look it up by its key.
         case account
-        /// The account gets another email address.
+        /// Update the account's email address.
         case contact
         case order
-        /// The order's state is read; it may be the order of an earlier attempt.
+        /// Poll the order, which may be from an earlier attempt.
         case look
-        /// The authorizations at these URLs are read one after the other.
+        /// Fetch the authorizations at these URLs.
         case authorizations([String])
-        /// The order has failed, and the authorizations at these URLs may say why; the text holds if none does.
+        /// Search these authorizations for the reason why the order failed, with a default message.
         case reasons([String], otherwise: String)
-        /// None yet: the proofs have to be published before the authority is told to check them.
+        /// Wait for the caller to publish the challenge responses.
         case prove
-        /// The authority is told to check the challenges at these URLs.
+        /// Ask the server to validate the challenges at these URLs.
         case tell([String])
-        /// The signing request is sent to this URL.
+        /// Send the CSR to this URL.
         case finalize(String)
-        /// The certificate is fetched from this URL.
+        /// Download the certificate from this URL.
         case fetch(String)
-        /// The same certificate is fetched from these URLs one after the other, until its chain is the wanted one.
+        /// Download alternate chains from these URLs until the preferred one is found.
         case alternates([String])
     }
 
-    /// What the request under way asks for.
     enum Question: Sendable { case directory, nonce, signed }
 
-    /// Failed attempts in a row after which the order is given up for now.
+    /// The number of consecutive failed requests that ends an attempt.
     static let triesMax = 4
-    /// How often a request is repeated because the authority refused its nonce.
+    /// The maximum number of retries after `badNonce`.
     static let noncesMax = 20
-    /// The longest pause between two attempts; if the authority asks for more, the order is given up for now.
+    /// The longest retry delay.
+    ///
+    /// If the server asks for more, the attempt ends.
     static let waitMax = Duration.seconds(20)
-    /// How often the certificate is requested by one order.
+    /// The maximum number of finalize requests per order.
     static let finalizationsMax = 10
 
     /// The account, whose ``AccountKey/url`` is set once it is known.
     var account: AccountKey
-    /// The order's URL; nil before it is placed, and after it has failed for good.
+    /// The order's URL; nil before it is placed and after a permanent failure.
     var order: String?
     let directoryURL: String
     let email: String?
-    /// The email address that the authority has.
+    /// The email address registered with the ACME server.
     var knownEmail: String?
-    /// Why the authority does not take the email address; an order does not need it.
+    /// Why the server rejected the email address.
+    ///
+    /// The order continues regardless.
     var emailProblem: String?
     let binding: AccountKey.Binding?
     var goal: Goal?
@@ -156,35 +163,37 @@ struct OrderMachine: Sendable {
     var question = Question.directory
     var directory: Directory?
     var nonce: String?
-    /// Attempts that failed in a row.
+    /// The number of consecutive failed requests.
     var tries = 0
     var refusedNonces = 0
-    /// How often the order was read while it was not ready.
+    /// The number of times the unfinished order was polled.
     var looks = 0
     var finalizations = 0
-    /// The certificate with its usual chain, while another chain is looked for.
+    /// The default chain, kept while searching for the preferred one.
     var usualChain: [UInt8] = []
-    /// Why the first way to prove the name has failed.
+    /// Why the first challenge type failed.
     var refutation: String?
-    /// What the authority said last about a proof or the order, while there is still hope.
+    /// The server's latest non-fatal error for a challenge or the order.
     var remark: String?
-    /// The account at the beginning, once the authority does not know it any more.
+    /// The original account's URL, once the server no longer recognizes it.
     var closedAccount: String?
     /// Whether this machine created the account.
     var isAccountNew = false
     var proofs: [(proof: Proof, url: String)] = []
-    /// Whether the authority was told to check the proofs.
+    /// Whether the server was asked to validate the challenges.
     var areProofsTold = false
 
-    /// A machine that has not begun: call ``resume()`` first.
+    /// Creates a state machine.
+    ///
+    /// Call ``resume()`` to start it.
     ///
     /// - Parameters:
-    ///   - directory: The URL of the authority's directory.
+    ///   - directory: The ACME directory URL.
     ///   - account: The account, with or without a URL.
-    ///   - email: The address at which the authority may contact the operator.
-    ///   - knownEmail: The address that it was told for this account.
-    ///   - binding: The external account that a new account is bound to.
-    ///   - goal: The certificate to obtain; nil for just an account.
+    ///   - email: The operator's contact address.
+    ///   - registeredEmail: The address that the server has for this account.
+    ///   - binding: The external account binding for a new account.
+    ///   - goal: The certificate to order, or nil to only register.
     init(
         directory: String,
         account: AccountKey,
@@ -209,7 +218,7 @@ struct OrderMachine: Sendable {
         email != knownEmail && emailProblem == nil ? .contact : order == nil ? .order : .look
     }
 
-    /// Begins, or continues after a wait or once the proofs are published.
+    /// Starts, or continues after a wait or after the challenge responses are published.
     mutating func resume() -> Step {
         if case .prove = stage {
             areProofsTold = true
@@ -228,11 +237,11 @@ struct OrderMachine: Sendable {
         if ![.account, .contact].contains(stage), goal == nil { return .registered }
         if stage == .order, let profile = goal?.profile, directory.meta?.profiles?[profile] == nil {
             let offered = directory.meta?.profiles?.keys.sorted().joined(separator: ", ") ?? "none"
-            return .failed(Failure(text: "the authority has no profile \(profile); it has: \(offered)"))
+            return .failed(Failure(text: "ACME server has no profile \(profile); available: \(offered)"))
         }
         guard let nonce else {
             question = .nonce
-            // Proxies in between may answer the one or the other.
+            // Alternate between HEAD and GET, since an intermediate proxy may intercept either.
             return .send(Request(method: tries.isMultiple(of: 2) ? .head : .get, url: directory.newNonce))
         }
         self.nonce = nil

@@ -1,8 +1,8 @@
-/// Reads timestamps of the protocols as seconds since 1970.
+/// Parses RFC 3339 and HTTP dates into Unix seconds.
 enum Timestamp {
     private static let months = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"]
 
-    /// `2026-12-22T19:43:03Z`, with a fraction or another zone if it has one (RFC 3339); nil for anything else.
+    /// Parses RFC 3339, such as `2026-12-22T19:43:03Z`, with an optional fraction or UTC offset.
     static func internet(_ text: String) -> Int? {
         let characters = Array(text.utf8)
         guard characters.count >= 20, characters[10] | 0x20 == UInt8(ascii: "t"),
@@ -20,7 +20,7 @@ enum Timestamp {
         return date + time + (sign == UInt8(ascii: "+") ? -offset : offset)
     }
 
-    /// `Tue, 22 Dec 2026 19:43:03 GMT` (RFC 9110, 5.6.7); nil for anything else.
+    /// Parses an HTTP date, such as `Tue, 22 Dec 2026 19:43:03 GMT` (RFC 9110 section 5.6.7).
     static func http(_ text: String) -> Int? {
         let parts = text.split(separator: " ")
         guard parts.count == 6, parts[5] == "GMT", let day = number(Array(parts[1].utf8)[...]),
@@ -30,7 +30,7 @@ enum Timestamp {
         return date + time
     }
 
-    /// `19:43:03`.
+    /// Parses a time such as `19:43:03` into seconds.
     private static func timeOfDay(_ text: ArraySlice<UInt8>) -> Int? {
         let parts = text.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
         guard parts.count == 3, let hour = number(parts[0]), let minute = number(parts[1]),

@@ -1,21 +1,20 @@
 import Base
 import Glibc
 
-/// Programs that set and remove TXT records.
+/// Runs external programs that create and delete DNS-01 TXT records.
 ///
-/// They get what lego's `exec` provider gives: `present` or `cleanup`, the record's name with a dot at its end, and its text. In
-/// the environment they find what certbot's hooks expect, beside the node's own variables: hooks take credentials from there.
+/// The arguments match lego's `exec` provider: `present` or `cleanup`, the record name with a trailing dot, and the
+/// value. The environment has certbot's hook variables plus the node's, which may hold credentials.
 enum DNSHook {
-    /// How long a program may take.
     private static let patience = Duration.seconds(120)
     /// Bytes of a program's output that are reported when it fails.
     private static let wordsMax = 300
-    /// How variables begin that are for the node alone: what systemd tells it.
+    /// Prefixes of the systemd variables that hooks must not inherit.
     private static let ownVariables = ["NOTIFY_SOCKET=", "LISTEN_", "WATCHDOG_"]
 
-    /// Has a program change the record of a proof; blocks.
+    /// Runs a hook for a challenge's TXT record; blocks.
     ///
-    /// - Returns: Why it failed; nil when it did not.
+    /// - Returns: An error message, or nil on success.
     static func run(_ program: String, _ action: String, _ proof: OrderMachine.Proof) -> String? {
         let arguments = [program, action, "_acme-challenge.\(proof.name).", proof.record]
         let variables = [
@@ -24,11 +23,11 @@ enum DNSHook {
         return self.run(arguments, variables).map { "\(program) \(action): \($0)" }
     }
 
-    /// Runs a program to its end; blocks.
+    /// Runs a program and waits for it to exit.
     ///
-    /// - Returns: Why it failed; nil when it did not.
+    /// - Returns: An error message, or nil on success.
     private static func run(_ arguments: [String], _ variables: [String]) -> String? {
-        // A parent process may have left the signal ignored, and then the system tells nobody how a program ended.
+        // If SIGCHLD was inherited as ignored, the exit status would be discarded.
         signal(SIGCHLD, SIG_DFL)
         var ends: [CInt] = [-1, -1]
         guard pipe(&ends) == 0 else { return String(cString: strerror(errno)) }
@@ -42,7 +41,7 @@ enum DNSHook {
         var (words, status) = ([UInt8](), CInt(0))
         while true {
             let ended = waitpid(process, &status, WNOHANG)
-            if ended < 0, errno != EINTR { return "its end cannot be seen: \(String(cString: strerror(errno)))" }
+            if ended < 0, errno != EINTR { return "waitpid failed: \(String(cString: strerror(errno)))" }
             let isOver = ended > 0
             var chunk = [UInt8](repeating: 0, count: 4_096)
             let count = read(ends[0], &chunk, chunk.count)
@@ -54,7 +53,7 @@ enum DNSHook {
         guard status != 0 else { return nil }
         let text = String(decoding: words.prefix(self.wordsMax), as: UTF8.self)
             .split(whereSeparator: \.isNewline).joined(separator: " ")
-        let ending = status & 0x7F == 0 ? "status \(status >> 8 & 0xFF)" : "ended by signal \(status & 0x7F)"
+        let ending = status & 0x7F == 0 ? "status \(status >> 8 & 0xFF)" : "killed by signal \(status & 0x7F)"
         return text.isEmpty ? ending : "\(ending): \(text)"
     }
 
@@ -72,7 +71,7 @@ enum DNSHook {
         var given: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
         var surroundings: [UnsafeMutablePointer<CChar>?] = (variables + self.variables).map { strdup($0) } + [nil]
         defer { for text in given + surroundings { free(text) } }
-        // A group of its own, which can be ended as a whole, and signals as a shell gives them.
+        // Use a new process group, so that it can be killed as a whole, and default signal handling.
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
@@ -87,7 +86,7 @@ enum DNSHook {
         return (posix_spawn(&process, arguments[0], &actions, &attributes, &given, &surroundings), process)
     }
 
-    /// The variables that the node was started with, as far as programs need them.
+    /// The node's environment variables without those from systemd.
     private static var variables: [String] {
         let bytes = (try? NamedFile(path: "/proc/self/environ", sizeMax: 1 << 20).bytes) ?? []
         return bytes.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }.filter { variable in

@@ -2,17 +2,17 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// Sends one message to a name server over TCP, and takes its answer; blocks.
+/// A blocking DNS client that sends one message over TCP and reads the response.
 enum NameServerExchange {
-    /// Why there is no answer.
+    /// Why no response was received.
     struct Failure: Error {
-        /// In the system's words.
+        /// The system's error message.
         var text: String
 
         fileprivate static var last: Failure { Failure(text: String(cString: strerror(errno))) }
     }
 
-    /// Seconds that connecting and each step of the answer may take.
+    /// The timeout for connecting and for each read or write.
     private static let patience = 10
 
     static func ask(_ server: Endpoint, _ message: [UInt8]) throws(Failure) -> [UInt8] {
@@ -29,7 +29,7 @@ enum NameServerExchange {
             setsockopt(descriptor, SOL_SOCKET, option, &time, socklen_t(MemoryLayout<timeval>.size))
         }
         guard address.withSockAddr({ connect(descriptor, $0, socklen_t($1)) }) == 0 else { throw .last }
-        // Its length goes before each message.
+        // DNS over TCP prefixes each message with its length.
         let framed = [UInt8(message.count >> 8), UInt8(message.count & 255)] + message
         guard send(descriptor, framed, framed.count, CInt(MSG_NOSIGNAL)) == framed.count else { throw .last }
         let length = try self.receive(2, from: descriptor)
@@ -41,7 +41,7 @@ enum NameServerExchange {
         while bytes.count < count {
             var part = [UInt8](repeating: 0, count: count - bytes.count)
             let got = recv(descriptor, &part, part.count, 0)
-            guard got != 0 else { throw Failure(text: "it closed the connection") }
+            guard got != 0 else { throw Failure(text: "connection closed") }
             guard got > 0 else { throw .last }
             bytes += part[..<got]
         }

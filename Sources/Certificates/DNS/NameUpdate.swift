@@ -1,9 +1,9 @@
 import Base
 import Cryptography
 
-/// An update that sets or removes a TXT record at a name server (RFC 2136), signed with a shared key (RFC 8945).
+/// A dynamic DNS update (RFC 2136) that adds or removes a TXT record, signed with TSIG (RFC 8945).
 struct NameUpdate: Sendable {
-    /// The key that this node and the server share, for HMAC-SHA256.
+    /// A TSIG key for HMAC-SHA256.
     struct Key: Sendable {
         var name: String
         /// The key; never logged.
@@ -33,11 +33,13 @@ struct NameUpdate: Sendable {
     private static let algorithm = "hmac-sha256"
     /// Seconds by which the server's clock may differ from this node's.
     private static let fudge = 300
-    /// Seconds that resolvers may cache the record: a wildcard may be proved at the same name right afterwards.
+    /// The TTL in seconds.
+    ///
+    /// It is short because a wildcard may be validated at the same name right afterwards.
     private static let life = 1
 
     var name: String
-    /// Its text, up to 255 bytes.
+    /// The TXT value, up to 255 bytes.
     var text: String
     var isRemoval: Bool
 
@@ -49,14 +51,14 @@ struct NameUpdate: Sendable {
         return labels.indices.filter { labels.count - $0 >= 2 }.map { labels[$0...].joined(separator: ".") }
     }
 
-    /// The signed update for the server of a zone.
+    /// Builds the signed update message for a zone.
     ///
     /// - Parameters:
     ///   - zone: One of ``zones``.
-    ///   - key: The key that signs it.
-    ///   - id: Any number, which the answer repeats.
-    ///   - now: Seconds since 1970.
-    /// - Returns: The message, without the length that precedes it over TCP.
+    ///   - key: The TSIG key.
+    ///   - id: The message ID, which the response echoes.
+    ///   - now: Unix seconds.
+    /// - Returns: The message without its TCP length prefix.
     func message(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
         // An update (opcode 5) with one zone and one record.
         var message = Self.number(Int(id), 2) + Self.number(0x2800, 2)
@@ -97,7 +99,7 @@ struct NameUpdate: Sendable {
         }
     }
 
-    /// The error in the signature of an answer; 0 for none, and where the answer is not signed.
+    /// Returns a response's TSIG error code, or 0 if there is none or the response is unsigned.
     private static func signatureError(_ bytes: [UInt8]) -> Int {
         func value(_ index: Int) -> Int {
             index + 1 < bytes.count ? Int(bytes[index]) << 8 | Int(bytes[index + 1]) : 0
@@ -113,7 +115,7 @@ struct NameUpdate: Sendable {
         for _ in 0..<value(6) + value(8) + value(10) where index < bytes.count {
             let record = end(ofName: index)
             if value(record) == 250 {
-                // After the algorithm: the time, the tolerance, the code with its length, and the number of the message.
+                // Skip the algorithm, time, fudge, length-prefixed MAC and original ID.
                 let code = end(ofName: record + 10) + 8
                 return value(code + 2 + value(code) + 2)
             }

@@ -2,28 +2,28 @@ import ApusConfiguration
 import Base
 import NIOPosix
 
-/// Sets and removes the TXT records that prove to authorities that a name is one's own.
+/// Creates and deletes the TXT records of DNS-01 challenges.
 struct TextRecords: Sendable {
-    /// The most aliases that lead from one to the next.
+    /// The maximum length of a CNAME chain.
     private static let aliasesMax = 8
 
     let dns: Certificates.DNS
-    /// The name that another one stands for (CNAME); nil for one that stands for itself.
+    /// Resolves a name's CNAME target, or returns nil if it has none.
     let alias: @Sendable (String) async -> String?
 
-    /// Sets the records; name servers need some time to have them.
+    /// Creates the records, which take some time to propagate.
     func present(_ proofs: [OrderMachine.Proof]) async throws(OrderMachine.Failure) {
         for proof in proofs { try await self.change(proof, isRemoval: false) }
     }
 
-    /// Removes them, as far as that works.
+    /// Deletes the records, ignoring failures.
     func cleanUp(_ proofs: [OrderMachine.Proof]) async {
         for proof in proofs { try? await self.change(proof, isRemoval: true) }
     }
 
     private func change(_ proof: OrderMachine.Proof, isRemoval: Bool) async throws(OrderMachine.Failure) {
         let means = self.dns.means
-        // Programs find the place themselves.
+        // Hook programs follow CNAMEs themselves.
         let place = if case .server = means { await self.place(of: proof) } else { "" }
         let trouble = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
             switch means {
@@ -36,7 +36,7 @@ struct TextRecords: Sendable {
         if let trouble { throw OrderMachine.Failure(text: trouble, isTemporary: true) }
     }
 
-    /// The name at which the authority finds the record: it follows aliases, which may lead into another zone.
+    /// Returns the name at which the CA will find the record after following CNAMEs, possibly in another zone.
     func place(of proof: OrderMachine.Proof) async -> String {
         var place = "_acme-challenge.\(proof.name)"
         for _ in 0..<Self.aliasesMax {
@@ -46,14 +46,14 @@ struct TextRecords: Sendable {
         return place
     }
 
-    /// Changes a record at a name server; blocks.
+    /// Sends a dynamic update to a name server; blocks.
     ///
-    /// - Returns: Why that did not work; nil when it did.
+    /// - Returns: An error message, or nil on success.
     private static func update(_ server: Certificates.DNS.Server, _ update: NameUpdate) -> String? {
         let title = "the name server \(server.address.text)"
         guard let bytes = try? NamedFile(path: server.keyFile, sizeMax: 64 << 10).bytes,
             let key = NameUpdate.Key(name: server.keyName, text: bytes)
-        else { return "\(server.keyFile) has no key in base64" }
+        else { return "\(server.keyFile) does not contain a base64 key" }
         let now = time(nil)
         var refusal: Int?
         for zone in update.zones {
@@ -67,26 +67,26 @@ struct TextRecords: Sendable {
                 case .done: return nil
                 case .otherZone: continue
                 case .badSignature(let code): return "\(title) \(Self.fault(code, of: server))"
-                // Some servers say so of zones that they do not have.
+                // Some servers return REFUSED for zones that they do not serve.
                 case .refused(5): refusal = 5
-                case .refused(let code): return "\(title) refuses the update of \(update.name), with code \(code)"
-                case nil: return "\(title) gives no valid answer"
+                case .refused(let code): return "\(title) rejected the update of \(update.name) with code \(code)"
+                case nil: return "\(title) sent an invalid response"
                 }
             } catch {
-                return "\(title) cannot be asked: \(error.text)"
+                return "\(title) is unreachable: \(error.text)"
             }
         }
-        return refusal.map { "\(title) refuses the update of \(update.name), with code \($0)" }
+        return refusal.map { "\(title) rejected the update of \(update.name) with code \($0)" }
             ?? "\(title) has no zone for \(update.name)"
     }
 
-    /// What is wrong with the signature of an update, for operators.
+    /// Describes a TSIG error code for operators.
     private static func fault(_ code: Int, of server: Certificates.DNS.Server) -> String {
         switch code {
-        case 16: "has another key of the name \(server.keyName) than \(server.keyFile)"
+        case 16: "has a key \(server.keyName) that differs from \(server.keyFile)"
         case 17: "has no key \(server.keyName) for HMAC-SHA256"
-        case 18: "has another time than this node, by more than five minutes"
-        default: "does not accept the key \(server.keyName), with error \(code)"
+        case 18: "reports a clock skew of more than five minutes"
+        default: "rejected the key \(server.keyName) with TSIG error \(code)"
         }
     }
 }

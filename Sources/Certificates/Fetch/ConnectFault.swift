@@ -3,7 +3,7 @@ import Glibc
 import NIOCore
 import NIOSSL
 
-/// Why a connection could not be opened, or secured.
+/// Why a connection attempt or its TLS handshake failed.
 package enum ConnectFault: String {
     case timeout = "connect timeout"
     case unreachable = "backend unreachable"

@@ -1,11 +1,13 @@
 import NIOCore
 import NIOSSL
 
-/// A request of the node's own that waits for its answer; confined to its event loop.
+/// A pending ``HTTPClient`` request.
+///
+/// Confined to its event loop.
 final class FetchExchange: @unchecked Sendable {
     let request: HTTPClient.Request
     private var promise: EventLoopPromise<HTTPClient.Answer>?
-    /// The connection that it is sent over now.
+    /// The connection that currently carries the request.
     fileprivate weak var connection: FetchConnection?
 
     init(_ request: HTTPClient.Request, _ promise: EventLoopPromise<HTTPClient.Answer>) {
@@ -13,10 +15,11 @@ final class FetchExchange: @unchecked Sendable {
         self.promise = promise
     }
 
-    /// Whether the caller has got its result.
     var isOver: Bool { self.promise == nil }
 
-    /// Gives the caller its result, once; a connection without an answer serves no further request.
+    /// Completes the request once.
+    ///
+    /// A failure closes the connection.
     func end(_ result: Result<HTTPClient.Answer, any Error>) {
         let promise = self.promise
         self.promise = nil
@@ -24,7 +27,7 @@ final class FetchExchange: @unchecked Sendable {
         promise?.completeWith(result)
     }
 
-    /// The request as it is sent.
+    /// The serialized request.
     var bytes: ByteBuffer {
         let request = self.request
         var head = "\(request.method) \(request.address.target) HTTP/1.1\r\nHost: \(request.address.hostField)\r\n"
@@ -37,7 +40,7 @@ final class FetchExchange: @unchecked Sendable {
     }
 }
 
-/// A connection for requests of the node's own, one after the other.
+/// An ``HTTPClient`` connection, which carries one request at a time.
 final class FetchConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -47,10 +50,10 @@ final class FetchConnection: ChannelInboundHandler {
     private var context: ChannelHandlerContext?
     private var exchange: FetchExchange?
     private var reader = FetchedAnswer(isToHead: false, contentMax: 0)
-    /// Called where the connection ends before anything of the answer has come.
+    /// Called if the connection closes before the first response byte.
     private var orElse: (() -> Void)?
     private var fault: String?
-    /// Whether the connection ended without TLS's close_notify, so that a part of the answer may be missing.
+    /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
     private var isCutOff = false
 
     init(becameIdle: @escaping (FetchConnection) -> Void) {
@@ -63,15 +66,14 @@ final class FetchConnection: ChannelInboundHandler {
 
     /// Sends a request.
     ///
-    /// `orElse`: Called where the connection ends before anything of the answer has come; nil for a new connection, with which
-    /// that is a failure.
+    /// `retry` is called if a reused connection closes before the first response byte. If it is nil, the request fails.
     func ask(_ exchange: FetchExchange, orElse: (() -> Void)?) {
         guard !exchange.isOver, let context = self.context, context.channel.isActive else {
             self.close()
             if let orElse {
                 orElse()
             } else {
-                exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "no valid answer")))
+                exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "invalid response")))
             }
             return
         }
@@ -85,7 +87,7 @@ final class FetchConnection: ChannelInboundHandler {
     func close() { self.context?.close(promise: nil) }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        // Bytes that nobody asked for could not be told from the next answer.
+        // Unsolicited bytes would be mistaken for the next response.
         guard let exchange = self.exchange else { return self.close() }
         let progress = self.reader.read(self.unwrapInboundIn(data))
         if let piece = exchange.request.piece, self.reader.status == 200, progress != .tooLong {
@@ -126,7 +128,7 @@ final class FetchConnection: ChannelInboundHandler {
             if self.reader.keepsConnection { self.becameIdle(self) } else { self.close() }
             exchange.end(.success(answer))
         case .tooLong: exchange.end(.failure(HTTPClient.Failure.tooLarge))
-        case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "no valid answer")))
+        case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.fault ?? "invalid response")))
         }
     }
 }

@@ -2,12 +2,12 @@ import EventLoops
 import HTTPWire
 package import NIOCore
 
-/// Reads the whole answer to a request of the node's own: a health check's, or one of ``HTTPClient``.
+/// Parses and buffers a whole response for a health check or ``HTTPClient``.
 package struct FetchedAnswer {
     package enum Progress: Equatable {
         case incomplete
         case complete
-        /// Its body is longer than the limit.
+        /// The body exceeds the limit.
         case tooLong
         case failed
     }
@@ -19,31 +19,31 @@ package struct FetchedAnswer {
     private let keepsFields: Bool
     private let parser = HeadParser()
     private var progress = HeadProgress()
-    /// Bytes that were not read yet.
+    /// Received bytes that are not yet parsed.
     private var bytes = ByteBuffer()
     private var body: BodyReader?
-    /// The final status, once its head is in.
+    /// The final status, once the response head is complete.
     package private(set) var status: Int?
-    /// The fields of that head, their names in lower case; none where they are not wanted.
+    /// The response headers with lowercase names; empty unless `keepsHeaders` is set.
     private(set) var fields: [(name: String, value: String)] = []
-    /// What has come of the body.
+    /// The body received so far.
     package private(set) var content = ByteBuffer()
-    /// Whether the connection can take another request behind this answer.
+    /// Whether the connection can be reused after this response.
     private(set) var keepsConnection = false
 
-    /// An answer of which nothing came.
+    /// Creates a reader.
     ///
     /// - Parameters:
-    ///   - isToHead: Whether the request's method is HEAD.
-    ///   - contentMax: Bytes of a body that are wanted at most.
-    ///   - keepsFields: Whether the fields of its head are wanted.
+    ///   - isHeadRequest: Whether the request's method is HEAD.
+    ///   - contentMax: The maximum body size in bytes.
+    ///   - keepsHeaders: Whether to collect the response headers.
     package init(isToHead: Bool, contentMax: Int, keepsFields: Bool = true) {
         self.isToHead = isToHead
         self.contentMax = contentMax
         self.keepsFields = keepsFields
     }
 
-    /// Whether nothing has come so far.
+    /// Whether no response bytes have been received.
     var isUntouched: Bool { self.status == nil && self.bytes.readableBytes == 0 }
 
     package mutating func read(_ arrived: ByteBuffer) -> Progress {
@@ -71,7 +71,7 @@ package struct FetchedAnswer {
         }
     }
 
-    /// Takes what has come of the body, which then does not count for its limit.
+    /// Removes and returns the buffered body, which then no longer counts toward the limit.
     mutating func takeContent() -> [UInt8] {
         defer { self.content.clear() }
         return Array(self.content.readableBytesView)
@@ -87,7 +87,7 @@ package struct FetchedAnswer {
             let outcome = self.parser.parseResponse(raw, limits: Self.limits, requestMethod: method)
             if case .complete = outcome { fields = self.fields(raw) }
             guard case .failed = outcome else { return outcome }
-            // Parsed as loosely as other programs do.
+            // Fall back to lenient parsing, like other clients.
             let (second, clean) = self.parser.parseLooseResponse(raw, limits: Self.limits, requestMethod: method)
             if case .complete = second { fields = clean.withUnsafeBytes { self.fields($0) } }
             return second
@@ -95,7 +95,7 @@ package struct FetchedAnswer {
         guard case .complete = outcome else { return outcome }
         self.progress.reset()
         let response = self.parser.response
-        // Interim heads come before the answer.
+        // Skip 1xx responses.
         guard response.status >= 200 else { return outcome }
         self.status = response.status
         self.fields = fields
@@ -104,7 +104,7 @@ package struct FetchedAnswer {
         return outcome
     }
 
-    /// The fields of the head that was parsed last, which is `raw`.
+    /// Copies the headers from `raw`, the head that was just parsed.
     private func fields(_ raw: UnsafeRawBufferPointer) -> [(name: String, value: String)] {
         guard self.keepsFields else { return [] }
         return (0..<self.parser.fieldCount).map { index in

@@ -5,30 +5,33 @@ import NIOConcurrencyHelpers
 package import NIOCore
 import NIOPosix
 
-/// Sends the node's own requests over HTTP, with the same TLS as for backends.
+/// An HTTP client for requests that Apus originates, using the same TLS code as backend connections.
 ///
-/// Connections are kept for a moment, since one request is mostly followed by another. Host names are looked up on the system's
-/// own thread, so no event loop waits for anything.
+/// Connections are kept alive briefly, since requests usually come in series. Host names are resolved on a separate
+/// thread, so the event loop never blocks.
 ///
-/// Confined to its event loop, but for ``send(_:)``.
+/// Confined to its event loop, except for ``send(_:)``.
 package final class HTTPClient: @unchecked Sendable {
     package struct Request: Sendable {
         package var method: String
         package var address: WebAddress
-        /// Fields besides those that every request has.
+        /// Additional request headers.
         package var fields: [(name: String, value: String)]
         package var body: [UInt8]
         /// How long the whole exchange may take.
         package var timeout: Duration
-        /// Bytes that the answer's body may have.
+        /// The maximum size of the response body in bytes.
         package var sizeMax: Int
-        /// Whether it may be sent again where a kept connection ends before anything of the answer came: the server may have acted
-        /// on it.
+        /// Whether to retry if a reused connection closes before the response starts.
+        ///
+        /// The server may have processed the request.
         package var mayRepeat: Bool
-        /// Gets what comes of the body of an answer with status 200, at once; the answer then ends without it.
+        /// Streams the body of a 200 response, which is then returned with an empty body.
         package var piece: (@Sendable ([UInt8]) -> Void)?
 
-        /// A request; GET and HEAD may be repeated unless it says otherwise.
+        /// Creates a request.
+        ///
+        /// GET and HEAD are retryable by default.
         package init(
             method: String = "GET",
             _ address: WebAddress,
@@ -55,33 +58,35 @@ package final class HTTPClient: @unchecked Sendable {
 
     package struct Answer: Sendable {
         package var status: Int
-        /// Its fields, their names in lower case.
+        /// The response headers, with lowercase names.
         package var fields: [(name: String, value: String)]
         package var body: [UInt8]
 
-        /// The first field of a name in lower case.
+        /// The value of the first header with this lowercase name.
         package subscript(name: String) -> String? { self.fields.first { $0.name == name }?.value }
     }
 
     package struct Failure: Error, Equatable {
-        /// In words, one line.
+        /// A one-line error message.
         package var text: String
 
-        /// The answer's body is longer than the request allows.
-        package static let tooLarge = Self(text: "the answer is too large")
+        /// The response body exceeds the request's `sizeMax`.
+        package static let tooLarge = Self(text: "response too large")
 
         package init(text: String) {
             self.text = text
         }
     }
 
-    /// How long a connection is kept without a request.
+    /// How long an idle connection stays open.
     private static let idleTime = TimeAmount.seconds(10)
-    /// Connections kept at a time.
+    /// The maximum number of idle connections.
     private static let idleMax = 16
-    /// How long a request waits for changed files; those that take longer count for a later one.
+    /// How long a request waits for changed TLS files to load.
+    ///
+    /// A slower reload applies to later requests.
     private static let filesTime = TimeAmount.seconds(1)
-    /// Redirects that one request follows.
+    /// The maximum number of redirects per request.
     private static let redirectMax = 5
 
     private let eventLoop: any EventLoop
@@ -90,41 +95,41 @@ package final class HTTPClient: @unchecked Sendable {
     private var idle: [(origin: WebAddress.Origin, connection: FetchConnection)] = []
     private let files = NIOLockedValueBox(FilesLook())
 
-    /// What the last look at the files of certificates and keys has found.
+    /// The result of the last check of the certificate and key files.
     private struct FilesLook {
         var isUnderWay = false
         /// Why changed files cannot be used; nil while they can.
         var refusal: String?
-        /// Whether nobody has asked for the reason yet.
+        /// Whether `takeReloadError()` has yet to return the error.
         var isNews = false
     }
 
-    /// A client; blocks, since it reads the authorities' certificates.
+    /// Creates a client; blocks while reading the CA certificates.
     ///
     /// - Parameters:
-    ///   - authorities: A PEM file of the authorities whose certificates are trusted; nil for the system's.
-    ///   - eventLoop: The event loop that it works on.
-    /// - Throws: What is wrong with that file.
+    ///   - caFile: A PEM file of trusted CAs, or nil for the system trust store.
+    ///   - eventLoop: The event loop for all connections.
+    /// - Throws: If the file is unreadable or invalid.
     package convenience init(trusting authorities: String? = nil, eventLoop: any EventLoop) throws {
         var settings = Pool.TLS.defaults
         settings.authorities = authorities
         try self.init(settings, eventLoop: eventLoop)
     }
 
-    /// A client for servers of https that are known in the same way as backends; blocks, since it reads the settings' files.
+    /// Creates a client with a pool's TLS settings; blocks while reading their files.
     ///
-    /// - Throws: What is wrong with one of them.
+    /// - Throws: If a file is unreadable or invalid.
     package convenience init(_ settings: Pool.TLS, eventLoop: any EventLoop) throws {
         let tls = try BackendTLS(settings)
         self.init(tls, eventLoop: eventLoop) { tls.refresh() }
     }
 
-    /// A client with another way to read changed files again.
+    /// Creates a client with a custom function for reloading changed files.
     init(_ tls: BackendTLS, eventLoop: any EventLoop, refresh: @escaping @Sendable () -> FileChange) {
         (self.tls, self.eventLoop, self.refresh) = (tls, eventLoop, refresh)
     }
 
-    /// Why changed files of certificates and keys cannot be used; nil where they can, or where that was returned before.
+    /// Returns, once, why changed certificate or key files could not be loaded.
     package func takeRefusal() -> String? {
         self.files.withLockedValue { files in
             defer { files.isNews = false }
@@ -132,11 +137,11 @@ package final class HTTPClient: @unchecked Sendable {
         }
     }
 
-    /// Sends a request, and follows redirects of GET and HEAD.
+    /// Sends a request, following redirects for GET and HEAD.
     ///
-    /// Files of certificates and keys that have changed are read again first; those that cannot be used change nothing.
+    /// Changed certificate and key files are reloaded first; invalid ones are ignored.
     ///
-    /// - Returns: The whole answer, whatever its status is.
+    /// - Returns: The complete response, whatever its status.
     package func send(_ request: Request) async throws(Failure) -> Answer {
         await self.lookAtFiles()
         do throws(Failure) {
@@ -147,9 +152,9 @@ package final class HTTPClient: @unchecked Sendable {
         }
     }
 
-    /// Reads files that have changed again, on a thread that may block.
+    /// Reloads changed files on the thread pool.
     ///
-    /// A disk that does not answer holds up no request for long, and one thread at most.
+    /// A hung disk delays a request only briefly and blocks at most one thread.
     private func lookAtFiles() async {
         let isFree = self.files.withLockedValue { files in
             defer { files.isUnderWay = true }
@@ -198,12 +203,12 @@ package final class HTTPClient: @unchecked Sendable {
         let promise = self.eventLoop.makePromise(of: Answer.self)
         let exchange = FetchExchange(request, promise)
         let alarm = self.eventLoop.scheduleTask(in: TimeAmount(request.timeout)) {
-            exchange.end(.failure(Failure(text: "no answer in time")))
+            exchange.end(.failure(Failure(text: "response timeout")))
         }
         promise.futureResult.whenComplete { _ in alarm.cancel() }
         if request.mayRepeat, let index = self.idle.lastIndex(where: { $0.origin == request.address.origin }) {
             let connection = self.idle.remove(at: index).connection
-            // The connection may end at this very moment: then the request is sent over a new one.
+            // The server may be closing this connection, in which case retry on a new one.
             connection.ask(exchange) { self.open(for: exchange) }
         } else {
             self.open(for: exchange)
@@ -249,12 +254,14 @@ package final class HTTPClient: @unchecked Sendable {
 }
 
 extension HTTPClient.Request {
-    /// Fields that are sent to another origin after a redirect; any other may be a secret.
+    /// The headers kept on a cross-origin redirect.
+    ///
+    /// Any other could contain a secret.
     private static let openFields: Set<String> = [
         "accept", "accept-encoding", "if-modified-since", "if-none-match",
     ]
 
-    /// The request that an answer leads to; nil where the answer counts.
+    /// Returns the request for a redirect, or nil if the response is final.
     ///
     /// A redirect from https to http is not followed.
     fileprivate func redirected(by answer: HTTPClient.Answer) -> Self? {
@@ -272,9 +279,9 @@ extension HTTPClient.Request {
 }
 
 extension HTTPClient.Failure {
-    /// Why no connection came about.
+    /// Describes a connect error.
     ///
-    /// `isSocket`: Whether it was to be one to a Unix socket, whose file has rights.
+    /// For a Unix socket (`isSocket`), the system's message is used, since file permissions may be the cause.
     fileprivate init(connecting error: any Error, isSocket: Bool) {
         if isSocket, let error = error as? IOError {
             self.init(text: String(cString: strerror(error.errnoCode)))
@@ -287,7 +294,7 @@ extension HTTPClient.Failure {
         let first = several.connectionErrors.first?.error
         self.init(
             text: first.map { ConnectFault($0).rawValue }
-                ?? "\(several.host) has no address that this host's resolver knows"
+                ?? "cannot resolve \(several.host)"
         )
     }
 }

@@ -1,6 +1,6 @@
 package import ApusConfiguration
 
-/// A URL to which a node sends requests of its own.
+/// A URL for ``HTTPClient``.
 package struct WebAddress: Sendable, Hashable {
     /// Scheme, host and port.
     struct Origin: Sendable, Hashable {
@@ -9,7 +9,7 @@ package struct WebAddress: Sendable, Hashable {
         var host: String
         /// 0 for a Unix socket.
         var port: Int
-        /// Whether it is a Unix socket of this host.
+        /// Whether the origin is a Unix socket.
         var isSocket = false
     }
 
@@ -17,7 +17,7 @@ package struct WebAddress: Sendable, Hashable {
     /// Path and query.
     let target: String
 
-    /// Reads a URL of http or https; nil for anything else, and for one with a user or a fragment.
+    /// Parses an http or https URL; returns nil for anything else, or if it has userinfo or a fragment.
     package init?(_ text: String) {
         let schemes = [("https://", true, 443), ("http://", false, 80)]
         guard text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }), !text.contains("#"),
@@ -41,7 +41,7 @@ package struct WebAddress: Sendable, Hashable {
         self.target = target.hasPrefix("/") ? target : "/" + target
     }
 
-    /// A path, with a query if there is one, at a server that speaks HTTP without TLS.
+    /// Creates a plain HTTP URL from a server address and a path with an optional query.
     package init(_ path: String, at server: Endpoint) {
         self.origin =
             switch server {
@@ -51,7 +51,9 @@ package struct WebAddress: Sendable, Hashable {
         self.target = path
     }
 
-    /// The URL that a reference in an answer from here leads to; nil for what ``init(_:)`` does not read, and from a Unix socket.
+    /// Resolves a URI reference against this URL.
+    ///
+    /// Returns nil if the result is invalid or the origin is a Unix socket.
     func resolving(_ reference: String) -> WebAddress? {
         guard !self.origin.isSocket else { return nil }
         let text = String(reference.prefix { $0 != "#" })
@@ -66,7 +68,7 @@ package struct WebAddress: Sendable, Hashable {
         return WebAddress(origin + path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex) + text)
     }
 
-    /// Whether the answer is secret and authentic.
+    /// Whether the scheme is https.
     package var isSecure: Bool { self.origin.isSecure }
 
     /// The value of `Host`.
@@ -76,7 +78,7 @@ package struct WebAddress: Sendable, Hashable {
         return self.origin.port == (self.isSecure ? 443 : 80) ? host : "\(host):\(self.origin.port)"
     }
 
-    /// The host and port as a TLS certificate is checked against them.
+    /// The endpoint against which the TLS certificate is verified.
     var endpoint: Endpoint {
         let isAddress = self.origin.host.contains(":") || self.origin.host.allSatisfy { $0.isNumber || $0 == "." }
         return isAddress

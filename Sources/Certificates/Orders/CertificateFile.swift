@@ -6,9 +6,9 @@ import Cryptography
 /// All its functions block.
 struct CertificateFile: Sendable {
     struct Found: Sendable {
-        /// The contents of the node's own file, and the records from other nodes' files in the folder.
+        /// The contents of this node's file, plus the records from other nodes' files in the directory.
         var text = RecordText(records: [])
-        /// What is wrong with the node's own file; nil for nothing.
+        /// The error in this node's file, if any.
         var trouble: String?
         /// Whether the node's own file must not be replaced.
         var isGuarded = false
@@ -16,7 +16,7 @@ struct CertificateFile: Sendable {
 
     private static let prefix = "certificates-"
     private static let suffix = ".txt"
-    /// The most files of other nodes that are read.
+    /// The maximum number of other nodes' files that are read.
     private static let othersMax = 100
 
     private let folder: String
@@ -27,9 +27,9 @@ struct CertificateFile: Sendable {
         self.path = "\(folder)/\(Self.prefix)\(PercentText.encode(nodeName))\(Self.suffix)"
     }
 
-    /// Reads what this node, and others with the same folder, have saved.
+    /// Reads the files of this node and of other nodes in the same directory.
     ///
-    /// A new container has a new name and the old volume, and the certificates there are as good as before.
+    /// A new container has a new name but the old volume, whose certificates are still valid.
     func read() -> Found {
         var found = Found()
         if let bytes = self.bytes(at: self.path, into: &found) {
@@ -39,7 +39,7 @@ struct CertificateFile: Sendable {
                 switch error {
                 case .later:
                     found.isGuarded = true
-                    found.trouble = "\(self.path): only a later release understands it"
+                    found.trouble = "\(self.path): written in a newer release's format"
                 case .damaged:
                     // Kept for an operator to examine, since the file will be written again.
                     FileBytes.move(self.path, to: self.path + ".damaged")
@@ -70,9 +70,9 @@ struct CertificateFile: Sendable {
         }
     }
 
-    /// Writes all that is to be saved.
+    /// Replaces the file's contents.
     ///
-    /// - Returns: Why that did not work; nil when it is on disk.
+    /// - Returns: An error message, or nil on success.
     func write(_ text: RecordText) -> String? {
         do throws(FileBytes.Failure) {
             try FileBytes.replace(self.path, with: text.bytes, isPrivate: true)
@@ -85,7 +85,7 @@ struct CertificateFile: Sendable {
 
 /// The format of the file with the records: a heading, a line of JSON for each record, and a last line with a checksum.
 struct RecordText: Sendable, Equatable {
-    /// Bytes of a file, at most.
+    /// The maximum file size in bytes.
     static let sizeMax = 256 << 20
     private static let heading = Array("apus certificates 1".utf8)
 

@@ -6,27 +6,27 @@ import NIOConcurrencyHelpers
 package import NIOCore
 import NIOPosix
 
-/// The other members of the cluster, which carry certificates without reading them.
+/// The cluster transport for certificate records, which it treats as opaque bytes.
 package protocol CertificatePeers: Sendable {
-    /// Sends all members the hash over this node's records.
+    /// Broadcasts the digest of this node's records.
     func announceCertificates(_ digest: UInt64)
-    /// Asks a member; nil when it does not answer.
+    /// Requests records from a member; returns nil if it does not respond.
     func askForCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]?
 }
 
-/// Hears how far the certificates of a node are.
+/// Receives the certificate status that affects a node's readiness.
 package protocol CertificateReadiness: Sendable {
-    /// The node has the certificates that the members have.
+    /// Called once the node has fetched the cluster's certificates.
     func certificatesKnown()
-    /// These names have no certificate yet, nil where none are ordered; and the last order of those has failed.
+    /// Reports the names without a certificate (nil if ACME is unused) and the names whose last order failed.
     func certificatesPending(_ names: [String]?, failing: [String])
 }
 
-/// Runs ``CertificateMachine`` at this node: passes events to it, and carries out its effects.
+/// Drives ``CertificateMachine``: feeds it events and performs its effects.
 ///
-/// Confined to its event loop, which is the cluster's; functions that say so may be called from anywhere.
+/// Confined to the cluster's event loop, except for methods documented as thread-safe.
 package final class CertificateKeeper: @unchecked Sendable {
-    /// Time until certificates that could not be written are written again.
+    /// The delay before retrying a failed write to disk.
     private static let writingPause = TimeAmount.seconds(10)
 
     let eventLoop: any EventLoop
@@ -34,18 +34,18 @@ package final class CertificateKeeper: @unchecked Sendable {
     private let issued: IssuedCertificates
     private let listeners: @Sendable () -> [(name: String, tls: ListenerTLS)]
     private let readiness: any CertificateReadiness
-    /// The name that another one stands for by DNS (CNAME); nil for one that stands for itself.
+    /// Resolves a name's CNAME target, or returns nil if it has none.
     let alias: @Sendable (String) async -> String?
     private let file: CertificateFile
     package let isShared: Bool
     private var machine: CertificateMachine
-    /// nil where no keys are shared.
+    /// Nil unless private keys are shared with a cluster.
     private var peers: (any CertificatePeers)?
     private var alarm: Scheduled<Void>?
     private let over = NIOLockedValueBox(false)
     private var isOver: Bool { self.over.withLockedValue { $0 } }
 
-    /// The configured authority; nil where none is.
+    /// The configured ACME server, if any.
     private var access: AuthorityAccess?
 
     /// Lines of the file that only a later release understands.
@@ -53,20 +53,20 @@ package final class CertificateKeeper: @unchecked Sendable {
     private var isGuarded = false
     private var unwritten: [SharedRecord]?
     private var isWriting = false
-    /// Why certificates could not be written last, which is logged once.
+    /// The last write error, kept so that it is logged only once.
     private var writingTrouble: String?
     private var unpublished: CertificateMachine.Published?
     private var isPublishing = false
-    /// Callers that wait until all is published that there was when they came.
+    /// Callers waiting for pending updates to be published.
     private var publishWaiters: [EventLoopPromise<Void>] = []
-    /// Orders that wait until all members know their answers.
+    /// Orders waiting for their challenge responses to reach all members.
     private var agreements: [CertificateJob: EventLoopPromise<Void>] = [:]
     private var tasks: [CertificateJob: Task<Void, Never>] = [:]
 
-    /// A keeper that has not begun.
+    /// Creates a manager without starting it.
     ///
-    /// `isShared`: Whether there is a cluster whose members may have private keys. `listeners`: Those with TLS, also those that
-    /// are about to open. `alias`: Finds the name that another one stands for by DNS.
+    /// `isShared` says whether private keys may be shared with a cluster. `listeners` returns the TLS listeners,
+    /// including those about to open. `alias` resolves a CNAME.
     package init(
         name: String,
         isShared: Bool,
@@ -91,7 +91,7 @@ package final class CertificateKeeper: @unchecked Sendable {
 
     // MARK: Events
 
-    /// The time for the machine.
+    /// The current monotonic and wall clock time.
     private var moment: CertificateMachine.Moment {
         .init(
             monotonic: .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)),
@@ -99,23 +99,23 @@ package final class CertificateKeeper: @unchecked Sendable {
         )
     }
 
-    /// Gives the machine an event, from anywhere.
+    /// Sends an event to the state machine; thread-safe.
     func report(_ event: CertificateMachine.Event) {
         self.eventLoop.execute { self.feed(event) }
     }
 
-    /// The cluster's members are known, or nobody answers.
+    /// Called once the node has joined the cluster or found no other member.
     package func joined() { self.report(.joined) }
 
-    /// These other members are alive and share certificates; `own` is the name by which they know this node.
+    /// Sets the other live members that share certificates; `own` is this node's name in the cluster.
     package func membersChanged(_ members: [String], own: String) { self.report(.members(members, own: own)) }
 
-    /// Another member has announced the hash over its records.
+    /// Handles the record digest announced by another member.
     package func announced(_ digest: UInt64, by member: String) { self.report(.announced(digest, by: member)) }
 
-    /// An operator wants a new certificate for a name.
+    /// Forces renewal of a name's certificate at an operator's request.
     ///
-    /// - Returns: Whether certificates are ordered for that name.
+    /// - Returns: Whether the name is managed by ACME.
     package func renew(_ name: String) async -> Bool {
         let known = await self.statuses().map(\.name)
         guard known.contains(where: { $0 == name || CertificateJob.names(of: $0).contains(name) }) else { return false }
@@ -128,26 +128,26 @@ package final class CertificateKeeper: @unchecked Sendable {
         self.perform(self.machine.step(self.moment, event))
     }
 
-    /// Answers another member's question; on the event loop.
+    /// Responds to another member's request for records; must run on the event loop.
     package func answer(_ question: [UInt8], of member: String) -> [UInt8] {
         let (answer, effects) = self.machine.answer(self.moment, question, from: member)
-        // Not before the cluster, which is calling this function, has finished what it does.
+        // Defer the effects to avoid reentering the cluster code that made this call.
         self.eventLoop.execute { self.perform(effects) }
         return answer
     }
 
-    /// Shares with the members of a cluster from now on, where private keys are safe on their way; before it runs.
+    /// Enables sharing with the cluster if private keys are safe in transit; call this before the cluster starts.
     package func share(with peers: any CertificatePeers) {
         guard self.isShared else { return }
         self.eventLoop.execute { self.peers = peers }
     }
 
-    /// Reads the certificates that were kept on disk, and has listeners use them; returns when they do.
+    /// Loads the stored certificates and returns once the listeners use them.
     package func restore(_ section: Certificates?) async {
         let file = self.file
         let found = (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateFile.Found()
         if let trouble = found.trouble {
-            self.logger.error("kept certificates cannot be used", metadata: ["reason": "\(trouble)"])
+            self.logger.error("cannot load stored certificates", metadata: ["reason": "\(trouble)"])
         }
         self.eventLoop.execute {
             self.otherLines = found.text.otherLines
@@ -169,11 +169,11 @@ package final class CertificateKeeper: @unchecked Sendable {
             access = await AuthorityAccess.find(section, after: present, on: self.eventLoop) ?? present
         }
         if let trouble = access?.trouble, trouble != present?.trouble {
-            self.logger.error("no certificates can be ordered", metadata: ["reason": "\(trouble)"])
+            self.logger.error("cannot order certificates", metadata: ["reason": "\(trouble)"])
         }
         try? await self.eventLoop.submit { [access] in
             self.access = access
-            // Orders under way go on with the new settings.
+            // Restart running orders so that they use the new settings.
             if access?.settings.mark != present?.settings.mark { for task in self.tasks.values { task.cancel() } }
             let wish = access.map { access in
                 CertificateMachine.Wish(
@@ -189,12 +189,12 @@ package final class CertificateKeeper: @unchecked Sendable {
         }.get()
     }
 
-    /// The states of all names; can be called from anywhere.
+    /// Returns the status of every managed name; thread-safe.
     package func statuses() async -> [CertificateStatus] {
         (try? await self.eventLoop.submit { self.machine.statuses }.get()) ?? []
     }
 
-    /// Ends all orders; another member goes on with them.
+    /// Cancels all orders, which another member then resumes.
     package func end() async {
         try? await self.eventLoop.flatSubmit {
             self.over.withLockedValue { $0 = true }
@@ -223,12 +223,12 @@ package final class CertificateKeeper: @unchecked Sendable {
             case .synchronized: self.readiness.certificatesKnown()
             case .clockDiffers(let seconds):
                 self.logger.warning(
-                    "this node's clock differs from the authority's, which is what certificates go by",
+                    "clock skew detected; using the ACME server's time for certificates",
                     metadata: ["seconds": "\(seconds)"]
                 )
             }
         }
-        // This node has to know the answers as well.
+        // This node must serve the challenge responses too before validation starts.
         for job in agreed {
             self.whenPublished().whenComplete { _ in self.agreements.removeValue(forKey: job)?.succeed() }
         }
@@ -262,10 +262,10 @@ package final class CertificateKeeper: @unchecked Sendable {
                 return
             }
             if trouble != self.writingTrouble {
-                self.logger.error("certificates are not kept on disk", metadata: ["reason": "\(trouble)"])
+                self.logger.error("cannot save certificates to disk", metadata: ["reason": "\(trouble)"])
             }
             self.writingTrouble = trouble
-            // The disk may have room later, so they are written again then.
+            // Retry, since disk space may become available.
             self.unwritten = self.unwritten ?? records
             self.eventLoop.assumeIsolated().scheduleTask(in: Self.writingPause) {
                 if let records = self.unwritten, !self.isOver { self.keep(records) }
@@ -282,19 +282,19 @@ package final class CertificateKeeper: @unchecked Sendable {
         }
     }
 
-    /// Uses other certificates and answers from now on; connections stay as they are.
+    /// Installs new certificates and challenge responses without affecting open connections.
     private func use(_ published: CertificateMachine.Published) async {
         let (issued, logger) = (self.issued, self.logger)
-        // Keys are read and compared, which takes a moment for many.
+        // Parsing and matching many keys is too slow for the event loop.
         _ = try? await NIOThreadPool.singleton.runIfActive {
             for name in issued.replace(published) {
-                logger.error("an ordered certificate cannot be used", metadata: ["name": "\(name)"])
+                logger.error("cannot load an issued certificate", metadata: ["name": "\(name)"])
             }
         }
         await self.updateListeners()
     }
 
-    /// Lets listeners use the certificates that are there; a reload may have made a listener while others came.
+    /// Reloads listeners with outdated certificates, including those that a reload created during an update.
     private func updateListeners() async {
         let (behind, logger) = (self.listeners().filter(\.tls.isBehind), self.logger)
         guard !behind.isEmpty else { return }
@@ -305,13 +305,13 @@ package final class CertificateKeeper: @unchecked Sendable {
                 } catch {
                     tls.passOver()
                     let metadata: Logger.Metadata = ["listener": "\(name)", "reason": "\(error)"]
-                    logger.error("new certificates cannot be used; going on with those before", metadata: metadata)
+                    logger.error("cannot load new certificates; keeping the previous ones", metadata: metadata)
                 }
             }
         }
     }
 
-    /// What is to be published next; nil when all is.
+    /// Returns the next update to publish, or nil if there is none.
     private func takeUnpublished() async -> CertificateMachine.Published? {
         let next = try? await self.eventLoop.submit { () -> CertificateMachine.Published? in
             let next = self.unpublished
@@ -351,7 +351,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         )
         self.tasks[job] = Task {
             let outcome = await order.run()
-            // The event loop may have ended, too.
+            // The event loop may already have shut down.
             guard !self.isOver else { return }
             order.log(outcome)
             self.eventLoop.execute {
@@ -362,7 +362,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         }
     }
 
-    /// Tells all members the answers that an authority will ask for; returns when they know them.
+    /// Sends challenge responses to all members and returns once they have them.
     func agree(on progress: CertificateMachine.Progress, of job: CertificateJob) async {
         try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
             guard !self.isOver else { return self.eventLoop.makeSucceededVoidFuture() }
@@ -373,7 +373,7 @@ package final class CertificateKeeper: @unchecked Sendable {
         }.get()
     }
 
-    /// Whether a job is due by the authority's time.
+    /// Whether a job is due according to the ACME server's clock.
     func isDue(_ job: CertificateJob, at time: Int?) async -> Bool {
         let isDue = try? await self.eventLoop.submit {
             if let time { self.feed(.clock(time)) }

@@ -34,7 +34,7 @@ extension CertificateMachine {
     private mutating func correctClock(_ time: Int) {
         let offset = time - (wall - clockOffset)
         let new = abs(offset) > Self.clockTolerance ? offset : 0
-        // Answers take different times to arrive, so a small change means nothing.
+        // Ignore small changes, which are caused by varying response latency.
         guard abs(new - clockOffset) > Self.clockTolerance || new == 0 && clockOffset != 0 else { return }
         wall += new - clockOffset
         clockOffset = new
@@ -87,28 +87,29 @@ extension CertificateMachine {
         }
     }
 
-    /// Seconds before the next attempt: a minute, then four times as long each time, up to half a day.
+    /// Returns the backoff in seconds: one minute, quadrupling with each failure up to 12 hours.
     ///
-    /// So no hour has more failures than public authorities allow. The nearer the end of the present certificate is, the shorter
-    /// is the longest pause; after that end it grows again.
+    /// This stays within public CAs' hourly failure limits. The cap shrinks as the current certificate nears expiry,
+    /// and grows again afterwards.
     static func pause(after failures: Int, with certificate: IssuedCertificate?, at time: Int) -> Int {
         let pause = min(43_200, 60 << (2 * min(max(0, failures - 1), 5)))
         guard let certificate else { return pause }
-        // Authorities that issue for hours expect more questions than those that issue for months.
+        // CAs with short-lived certificates expect more frequent requests.
         let shortest = min(max((certificate.notAfter - certificate.notBefore) / 96, 60), 900)
         return min(pause, max(abs(certificate.notAfter - time) / 8, shortest))
     }
 
-    /// The certificate in use whose end a job has to prevent; for an account that of the name whose turn comes first.
+    /// Returns the certificate that a job must renew.
+    ///
+    /// For an account job, that is the one that expires first.
     private func inUse(for job: CertificateJob) -> IssuedCertificate? {
         job.isAccount
             ? published?.certificates.values.min { $0.notAfter < $1.notAfter } : published?.certificates[job.name]
     }
 
-    /// The settings are others than before, and may be those of an earlier time: a pause that they caused then is over.
+    /// Clears the backoff that `settings` caused earlier, when the configuration changes back to them.
     ///
-    /// When members change their settings one after the other, the last failure may have been with these very settings; then the
-    /// pause holds.
+    /// The backoff remains if they caused the latest failure, as happens when members are reconfigured one by one.
     private mutating func returned(to settings: String) {
         for (job, course) in courses where course.tried?.dropLast().contains(settings) ?? false {
             change(job) { $0.tried?.removeAll { $0 == settings } }

@@ -1,8 +1,8 @@
-/// Finds out which jobs are due, and which member does them.
+/// Determines which jobs are due and which member runs them.
 extension CertificateMachine {
     /// Whether a job is due.
     ///
-    /// A job that has begun may turn out not to be, once the authority's answer has corrected the clock.
+    /// A started job may turn out not to be, once the ACME server's response has corrected the clock.
     func isDue(_ job: CertificateJob) -> Bool { dueAt(job).map { $0 <= wall } ?? false }
 
     /// When a job is due, in seconds since 1970; nil when it is not needed, or needs the account first.
@@ -16,12 +16,14 @@ extension CertificateMachine {
         return max(due, pauseEnd(course))
     }
 
-    /// Until when failures keep this node from another attempt, in seconds since 1970: only while it has settings that failed.
+    /// Returns the end of the backoff in Unix seconds.
+    ///
+    /// It applies only while this node has settings that failed.
     private func pauseEnd(_ course: Course) -> Int {
         isUntried(course) ? 0 : course.retryAt ?? 0
     }
 
-    /// Whether attempts have failed with other settings only than this node has.
+    /// Whether all failed attempts used settings different from this node's.
     private func isUntried(_ course: Course) -> Bool {
         guard let tried = course.tried, let wish, tried.count < Self.triedMax else { return false }
         return !tried.contains(wish.settings)
@@ -40,7 +42,7 @@ extension CertificateMachine {
         }
     }
 
-    /// Checks all jobs, and begins those whose turn is this node's.
+    /// Checks all jobs and starts those that fall to this node.
     private mutating func review() {
         guard let wish, isSynchronized else { return }
         tellEmail(wish)
@@ -55,16 +57,16 @@ extension CertificateMachine {
                 consider(job)
             } else {
                 forgetTurn(job)
-                // At least once an hour, since the clock may be set.
+                // Wake at least hourly, since the wall clock may be adjusted.
                 wake(at: now + min(.seconds(due - wall), .seconds(3_600)))
             }
             if !name.isEmpty { inquire(job) }
         }
     }
 
-    /// Has the authority told the configuration's email address, once after each change of it.
+    /// Sends the configured email address to the ACME server, once after each change.
     ///
-    /// Not whenever the two differ: members with different configurations would correct one another for ever.
+    /// Sending it whenever it differs would make members with different configurations overwrite each other forever.
     private mutating func tellEmail(_ wish: Wish) {
         let job = CertificateJob(authority: wish.authority, name: "")
         guard isEmailNews, let account = accounts[wish.authority], underWay[job] == nil else { return }
@@ -118,9 +120,9 @@ extension CertificateMachine {
         beginWhenSettled(job, claimedAt: now)
     }
 
-    /// Whether a certificate that is proved at the same DNS record is being ordered, by this member or another.
+    /// Whether any member is ordering a certificate that uses the same DNS-01 record.
     ///
-    /// Programs that set the record may replace what is there, and authorities may remember it for a while.
+    /// Hooks may overwrite the record, and CAs may cache it.
     private mutating func isSiblingBusy(_ job: CertificateJob) -> Bool {
         guard let wish, wish.challenges == [.dns], !job.isAccount else { return false }
         return siblings(of: job, wish).contains { sibling in
@@ -132,7 +134,7 @@ extension CertificateMachine {
         }
     }
 
-    /// The other jobs that are proved at one of the job's DNS records.
+    /// Returns the other jobs that use one of this job's DNS-01 records.
     private mutating func siblings(of job: CertificateJob, _ wish: Wish) -> [CertificateJob] {
         if sharers == nil {
             var all: [String: [CertificateJob]] = [:]
@@ -144,9 +146,9 @@ extension CertificateMachine {
         return job.places.flatMap { sharers?[$0] ?? [] }.filter { $0 != job }
     }
 
-    /// Two members have claimed certificates that are proved at one DNS record: the last one by name goes first.
+    /// Resolves claims on two certificates that share a DNS-01 record: the name that sorts last wins.
     ///
-    /// It gives way too when the other one does not, since that order has begun then.
+    /// The winner yields too if the other claim is not withdrawn, since that order has then started.
     private mutating func giveWay(_ job: CertificateJob, claimedAt: Duration) {
         let end = claimedAt + Self.objecting
         let isLast = wish.map { siblings(of: job, $0).allSatisfy { $0 < job } } ?? true
@@ -154,7 +156,7 @@ extension CertificateMachine {
         forgetTurn(job)
     }
 
-    /// How many living members come before this one in the order for the job.
+    /// Returns the number of live members ranked ahead of this node for the job.
     private mutating func rank(for job: CertificateJob) -> Int {
         if let rank = ranks[job] { return rank }
         let mine = (Spread.number("\(own) \(job.name)"), own)
@@ -163,7 +165,7 @@ extension CertificateMachine {
         return rank
     }
 
-    /// Begins a claimed job once no other member can have a claim of its own.
+    /// Starts a claimed job once no competing claim is possible.
     private mutating func beginWhenSettled(_ job: CertificateJob, claimedAt: Duration) {
         let isAlone = others.isEmpty
         let end = isAlone ? joinedAt + Self.settling : claimedAt + Self.objecting
@@ -185,10 +187,10 @@ extension CertificateMachine {
         )
     }
 
-    /// The ways to prove a name, in their order: the one by which it was proved last goes first.
+    /// Returns the challenge types to try, starting with the one that last succeeded.
     ///
-    /// After a failure each attempt has one way, in turn, since authorities limit refused proofs; the first attempt after a request
-    /// or a correction has both again.
+    /// After a failure, attempts alternate between single types, because CAs rate-limit failed validations. A forced
+    /// renewal or a settings change enables both again.
     func challenges(for job: CertificateJob) -> [OrderMachine.Challenge] {
         let last = certificates[job]?.proof
         let possible = wish?.challenges ?? []
@@ -199,15 +201,14 @@ extension CertificateMachine {
         return [course.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
     }
 
-    /// Has the authority asked when to renew, if this node is the first in the order for the job.
+    /// Polls the ACME server for renewal information if this node ranks first for the job.
     private mutating func inquire(_ job: CertificateJob) {
         guard renewals[job] != nil else { return }
-        // Within the first minute, and later at the intervals that the authority names.
+        // Poll within the first minute, then at the interval that the server specifies.
         let due = askAt[job] ?? joinedAt + .seconds(10 + Int64(Spread.number(job.name) % 50))
         askAt[job] = due
         guard now >= due else { return wake(at: due) }
-        // The answer replaces this time. Without one it is this node's turn after an hour, if the member that asks is gone by
-        // then.
+        // The response replaces this time. Otherwise check again in an hour, in case the polling member is gone.
         askAt[job] = now + .seconds(3_600)
         wake(at: now + .seconds(3_600))
         if rank(for: job) == 0, let certificate = certificates[job] { effects.append(.ask(job, certificate)) }
@@ -217,9 +218,9 @@ extension CertificateMachine {
 /// The state of a name's certificate, for operators.
 package struct CertificateStatus: Sendable, Equatable {
     package var name: String
-    /// Who issued the certificate in use; nil without one.
+    /// The issuer of the certificate in use, if there is one.
     package var issuer: String?
-    /// Until when it is valid, in seconds since 1970.
+    /// The certificate's expiry in Unix seconds.
     package var notAfter: Int?
     /// When the next order is due, which is never in the past.
     package var nextAt: Int?
@@ -228,12 +229,12 @@ package struct CertificateStatus: Sendable, Equatable {
     package var failures: Int
     /// Why the last attempt failed.
     package var error: String?
-    /// The way in which the name is proved, as ACME calls it.
+    /// The ACME challenge type, such as `http-01`.
     package var proof: String
 }
 
 extension CertificateMachine {
-    /// What the configuration asks for.
+    /// The certificates that the configuration requires.
     var wished: Wish? { wish }
 
     /// Names that have no certificate yet; nil where none are wanted.
@@ -248,7 +249,7 @@ extension CertificateMachine {
         } ?? []
     }
 
-    /// All names that the configuration wants, in its order.
+    /// The status of every configured name, in configuration order.
     var statuses: [CertificateStatus] {
         guard let wish else { return [] }
         let accountJob = CertificateJob(authority: wish.authority, name: "")

@@ -1,4 +1,4 @@
-/// Exchanges records, so that all members have the same ones.
+/// Replicates records between members.
 extension CertificateMachine {
     mutating func apply(_ members: [String]) {
         let known = Set(others)
@@ -20,7 +20,7 @@ extension CertificateMachine {
         for member in others { pull(from: member) }
     }
 
-    /// Compares the hash over all records that another member has sent.
+    /// Compares another member's record digest with the local one, and pulls if they differ.
     mutating func compare(_ digest: UInt64, of member: String) {
         guard others.contains(member) else { return }
         guard digest == store.digest else { return pull(from: member) }
@@ -51,10 +51,10 @@ extension CertificateMachine {
         for record in records ?? [] where apply(record) { isNew = true }
         if isNew { isUnkept = true }
         if pullingAgain.remove(member) != nil || isNew {
-            // Answers have a size limit, so there may be more. The next question also tells the member what this node has by now.
+            // Responses are size-limited, so there may be more. The next request also acknowledges these records.
             pull(from: member)
         } else if isJoined, pulling.isEmpty || records != nil {
-            // One answer is enough, since the members have the same records.
+            // One response is enough, since the members have the same records.
             synchronized()
         }
     }
@@ -72,7 +72,7 @@ extension CertificateMachine {
         return others.allSatisfy { holders.contains($0) }
     }
 
-    /// Continues the jobs whose responses to the authority all members have by now.
+    /// Resumes the jobs whose challenge responses have reached all members.
     mutating func settleAgreements() {
         for (job, since) in agreements.sorted(by: { $0.key < $1.key }) {
             let end = since + Self.agreeing

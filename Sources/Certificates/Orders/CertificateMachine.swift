@@ -1,8 +1,8 @@
-/// Obtains and renews a cluster's certificates, with one order at a time for each name, without I/O of its own.
+/// A sans-I/O state machine that obtains and renews a cluster's certificates, with one order at a time per name.
 ///
-/// It takes events and returns effects. Members share records (``SharedRecord``). A hash puts the living members into an order
-/// that differs from name to name. The first one claims the job in a record, waits until the others have that record, and orders
-/// the certificate. When it is gone, the next one continues its order. A node without a cluster is a cluster of one.
+/// It takes events and returns effects. Members replicate state as ``SharedRecord``s. For each name, a hash ranks the
+/// live members. The first claims the job in a record, waits until the others have that record, and places the order.
+/// If it fails, the next member resumes the order. A standalone node is a cluster of one.
 struct CertificateMachine: Sendable {
     /// The time of an event.
     struct Moment: Sendable {
@@ -12,55 +12,57 @@ struct CertificateMachine: Sendable {
         var wall: Int
     }
 
-    /// What the configuration asks for.
+    /// The certificates that the configuration requires.
     struct Wish: Sendable, Equatable {
-        /// The directory of the authority.
+        /// The ACME directory URL.
         var authority: String
-        /// Names that need certificates, in lower case; those that share one have spaces in between.
+        /// The lowercase names that need certificates.
+        ///
+        /// Names that share a certificate are joined with spaces.
         var names: [String]
-        /// A hash over all that orders depend on at this node, these names included.
+        /// A hash of all local settings that affect orders, including the names.
         var settings = ""
-        /// The address at which the authority may reach the operator.
+        /// The operator's contact address for the CA.
         var email: String?
-        /// The ways to prove names, the preferred one first.
+        /// The allowed challenge types in order of preference.
         var challenges: [OrderMachine.Challenge] = [.http]
     }
 
     enum Event: Sendable {
         /// These records were read from disk.
         case kept([SharedRecord])
-        /// The configuration asks for this from now on; nil for no certificates.
+        /// The configuration changed; nil disables ACME.
         case wanted(Wish?)
         /// These other members are alive and share records; `own` is the name by which they know this node.
         case members([String], own: String)
-        /// The cluster's members are known, or nobody answers.
+        /// The node has joined the cluster or found no other member.
         case joined
-        /// Another member has sent the hash over all its records.
+        /// Another member announced the digest of its records.
         case announced(UInt64, by: String)
-        /// The result of ``Effect/pull(from:having:)``; nil when the member did not answer.
+        /// The result of ``Effect/pull(from:having:)``, or nil if the member did not respond.
         case pulled([SharedRecord]?, from: String)
-        /// The time asked for by ``Effect/wake(at:)`` has come.
+        /// The timer set by ``Effect/wake(at:)`` fired.
         case timer
-        /// The time by the authority's clock, in seconds since 1970.
+        /// The ACME server's time in Unix seconds.
         case clock(Int)
         /// A job has reached this state.
         case progress(CertificateJob, Progress)
         case ended(CertificateJob, Outcome)
-        /// The authority has given the account another URL, or has another email address.
+        /// The account's URL or registered email address changed.
         case account(SharedAccount, authority: String)
-        /// The result of ``Effect/ask(_:_:)``: when to renew, nil if the authority does not say, and when to ask again.
+        /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
         case advised(CertificateJob, RenewalWindow?, again: Duration)
         /// An operator asks for a new certificate for a name.
         case requested(String)
     }
 
-    /// The state of an order under way.
+    /// The state of a running order.
     struct Progress: Sendable {
         /// The certificate's key in PEM.
         var key: String
         /// The order's URL; nil before it is placed.
         var order: String?
-        /// The tokens that the authority will ask for, with the responses.
+        /// The key authorizations by challenge token.
         var answers: [String: String] = [:]
     }
 
@@ -68,131 +70,135 @@ struct CertificateMachine: Sendable {
     enum Outcome: Sendable {
         case account(SharedAccount)
         case issued(IssuedCertificate)
-        /// There is no certificate, or no account.
+        /// The order or account registration failed.
         case failed(OrderMachine.Failure)
         /// The job was not due after all.
         case dropped
     }
 
-    /// A job that this node is to do now.
+    /// A job for this node to run now.
     struct Assignment: Sendable {
         var job: CertificateJob
-        /// The account; nil when the job is to create it.
+        /// The account, or nil if the job creates it.
         ///
-        /// A job for an account that exists tells the authority the email address.
+        /// An account job with an existing account updates its email address.
         var account: SharedAccount?
         /// The certificate's key in PEM, if an earlier order is to be continued.
         var key: String?
         /// The URL of that order; nil to place a new one.
         var order: String?
-        /// The ways to prove the name, in their order.
+        /// The challenge types in order of preference.
         var challenges: [OrderMachine.Challenge] = []
         /// The identifier of the certificate that is to be replaced, if the same account ordered it.
         var replaces: String?
     }
 
-    /// Something that the caller is to do.
+    /// An action for the caller to perform.
     enum Effect: Sendable {
-        /// Send the event ``Event/timer`` at this monotonic time, and not at the time of an earlier effect.
+        /// Send ``Event/timer`` at this monotonic time, replacing any earlier timer.
         case wake(at: Duration)
-        /// Send all members this hash over all records.
+        /// Broadcast this digest of all records.
         case announce(UInt64)
-        /// Ask a member for the records that are not among these.
+        /// Request the records whose hashes are not listed from a member.
         case pull(from: String, having: [UInt64])
-        /// Write these records to disk, in place of those that are there.
+        /// Replace the records on disk with these.
         case keep([SharedRecord])
-        /// Do this, and report ``Event/progress(_:_:)`` and ``Event/ended(_:_:)``.
+        /// Run this job, and report ``Event/progress(_:_:)`` and ``Event/ended(_:_:)``.
         case begin(Assignment)
-        /// The other members have the responses for this job, or have had enough time: the authority may be told to check them.
+        /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
         case agreed(CertificateJob)
-        /// Ask the authority when to renew this certificate, and report ``Event/advised(_:_:again:)``.
+        /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
         case ask(CertificateJob, IssuedCertificate)
-        /// Use these certificates and responses from now on.
+        /// Install these certificates and challenge responses.
         case publish(Published)
         /// This node has the cluster's records.
         case synchronized
-        /// The authority's clock differs from this node's by so many seconds.
+        /// The ACME server's clock differs from the local one by this many seconds.
         case clockDiffers(Int)
     }
 
-    /// What the data plane uses.
+    /// The certificates and challenge responses that listeners serve.
     struct Published: Sendable, Equatable {
         /// Certificates by the names that they were ordered for.
         var certificates: [String: IssuedCertificate] = [:]
-        /// The responses to the authority's questions, by token.
+        /// The key authorizations by challenge token.
         var answers: [String: String] = [:]
-        /// The thumbprint of the account's key, which the response to any other token ends with; nil without an account.
+        /// The account key's thumbprint, used to respond to unknown tokens; nil without an account.
         var thumbprint: String?
     }
 
-    /// Jobs at a time, on each node.
+    /// The maximum number of concurrent jobs per node.
     static let parallelMax = 8
-    /// How long a node that sees no other waits before its first order: nodes that start together find each other in that time.
+    /// How long a lone node waits before its first order, so that nodes starting together can find each other.
     static let settling = Duration.seconds(3)
     /// How long a claim waits for members that do not confirm it: one that takes longer is most likely gone.
     static let objecting = Duration.seconds(10)
-    /// How long each member in the order has to claim a job before it is the next one's turn.
+    /// How long each member has to claim a job before the next in rank may.
     static let turn = Duration.seconds(10)
     /// After this long without progress a job counts as abandoned, even if its member is alive.
     static let patience = Duration.seconds(900)
-    /// The longest time without a report of a member that waits for something.
+    /// The longest interval between progress reports of a waiting job.
     static let reporting = Duration.seconds(300)
-    /// How often an order is continued before a new one is placed: some are at work for a day, and others for ever.
+    /// The number of failed attempts after which an order is replaced.
+    ///
+    /// Some orders take a day, and some never finish.
     static let failuresPerOrder = 8
-    /// So many different settings may fail one after the other before a pause holds for any: the members may all have others.
+    /// The number of distinct failed settings after which backoff applies to all.
+    ///
+    /// Each member may have different settings.
     static let triedMax = 32
-    /// Seconds before the next attempt, at most, when the authority did not refuse anything.
+    /// The maximum backoff in seconds after a temporary failure.
     static let temporaryPauseMax = 3_600
-    /// How long the authority is kept waiting for members that do not confirm that they have the responses.
+    /// How long validation is delayed for members that do not acknowledge the challenge responses.
     static let agreeing = Duration.seconds(2)
-    /// The shortest time between two messages with the hash.
+    /// The minimum interval between digest announcements.
     static let announcingPause = Duration.milliseconds(50)
-    /// Seconds by which the node's clock may differ from the authority's before it is corrected.
+    /// The clock skew, in seconds, above which the ACME server's time is used.
     static let clockTolerance = 300
 
     var own: String
     /// Whether there may be other members.
     let isShared: Bool
     var now = Duration.zero
-    /// Seconds since 1970, by the authority's clock once that is known.
+    /// Unix seconds, corrected to the ACME server's clock once that is known.
     var wall = 0
     var clockOffset = 0
     var store = RecordStore()
-    /// The contents of the records.
+    /// The decoded account records, by ACME directory URL.
     var accounts: [String: SharedAccount] = [:]
     var certificates: [CertificateJob: IssuedCertificate] = [:]
     var courses: [CertificateJob: Course] = [:]
-    /// When each certificate is renewed where the authority suggests no time.
+    /// Each certificate's default renewal time, used if the CA suggests none.
     var renewals: [CertificateJob: Int] = [:]
     var wish: Wish?
-    /// The jobs that are proved below each name, as far as that was worked out.
+    /// A cache of the jobs that use each domain's DNS-01 record.
     var sharers: [String: [CertificateJob]]?
-    /// Whether the authority may have another email address than the configuration.
+    /// Whether the registered email address may differ from the configured one.
     var isEmailNews = false
     var others: [String] = []
-    /// How many living members come before this one in the order for a job, as far as that was worked out.
+    /// A cache of this node's rank for each job.
     var ranks: [CertificateJob: Int] = [:]
     var isJoined = false
     var joinedAt = Duration.zero
     var isSynchronized = false
     var pulling: Set<String> = []
-    /// Members that announced new records while they were being asked, so that the answer may lack these.
+    /// Members that announced new records during a pull, and so must be pulled again.
     var pullingAgain: Set<String> = []
     /// Members that have the current record of a job's state, for jobs that wait until all have it.
     var holders: [CertificateJob: Set<String>] = [:]
-    /// Since when a job is due and not claimed.
+    /// When each unclaimed job became due.
     var waiting: [CertificateJob: Duration] = [:]
     /// Jobs that this node has claimed and not begun, with the time of the claim.
     var claims: [CertificateJob: Duration] = [:]
-    /// Jobs under way, with the settings that they began with.
+    /// The running jobs and the settings hash that each started with.
     var underWay: [CertificateJob: String] = [:]
-    /// Jobs whose responses are on their way to the other members, and since when.
+    /// When each job started replicating its challenge responses.
     var agreements: [CertificateJob: Duration] = [:]
     /// When the state of a job changed last.
     var changedAt: [CertificateJob: Duration] = [:]
-    /// When the authority is to be asked about a certificate.
+    /// When to poll each certificate's renewal information next.
     var askAt: [CertificateJob: Duration] = [:]
-    /// Whether anything that a review depends on has changed since the last one.
+    /// Whether anything that affects job scheduling has changed since the last review.
     var isUnreviewed = true
     /// When the next review is due if nothing changes before.
     var reviewAt: Duration?
@@ -211,7 +217,7 @@ struct CertificateMachine: Sendable {
     mutating func step(_ moment: Moment, _ event: Event) -> [Effect] {
         advance(to: moment)
         switch event {
-        // What these change sets the mark itself, since mostly they change nothing.
+        // These events rarely change anything, so their handlers set `needsReview` themselves.
         case .announced, .pulled, .timer: break
         default: isUnreviewed = true
         }
@@ -219,9 +225,9 @@ struct CertificateMachine: Sendable {
         return finish()
     }
 
-    /// Answers another member's request for records.
+    /// Handles another member's request for records.
     ///
-    /// - Returns: The answer, and the effects.
+    /// - Returns: The encoded response and the effects.
     mutating func answer(
         _ moment: Moment,
         _ question: [UInt8],
@@ -281,9 +287,9 @@ struct CertificateMachine: Sendable {
         effects.append(.publish(new))
     }
 
-    /// Certificates that serve as long as those for some names are missing: of other authorities, or for other sets of names.
+    /// Returns fallbacks for missing certificates, from other CAs or with other sets of names.
     ///
-    /// For each name it is the one that lasts longest.
+    /// Each name gets the certificate that expires last.
     private func substitutes(for missing: [String]) -> [String: IssuedCertificate] {
         var best: [String: IssuedCertificate] = [:]
         for certificate in certificates.values {

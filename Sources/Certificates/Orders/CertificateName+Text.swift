@@ -2,7 +2,7 @@ import Base
 import Cryptography
 
 extension CertificateName {
-    /// The name or address that a configuration has in this form.
+    /// Parses a host name or IP address from the configuration.
     init(text: String) {
         self = IPAddress(text).map { .address($0.bytes()) } ?? .host(text)
     }
@@ -17,7 +17,7 @@ extension CertificateName {
 }
 
 extension IPAddress {
-    /// The name below which DNS has the address's own name, by which authorities ask for its certificate (RFC 8738, 6).
+    /// The reverse DNS name, which CAs send as SNI when validating an IP address (RFC 8738 section 6).
     var reverseName: String {
         let bytes = self.bytes().reversed()
         if self.isIPv4 { return bytes.map { "\($0)." }.joined() + "in-addr.arpa" }

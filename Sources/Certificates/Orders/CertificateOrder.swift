@@ -3,11 +3,11 @@ import Base
 import Cryptography
 import Logging
 
-/// Orders one certificate, or makes the account: lets ``OrderMachine`` talk with the authority.
+/// Orders one certificate or registers the account, by driving ``OrderMachine`` against the ACME server.
 package struct CertificateOrder: Sendable {
-    /// The time that the authority has for an order; the proof's own time does not count.
+    /// The time allowed for an order, excluding the time to provision challenges.
     private static let patience = Duration.seconds(600)
-    /// Bytes of the file of an account's key, at most.
+    /// The maximum size of an external account key file in bytes.
     private static let keySizeMax = 64 << 10
 
     let assignment: CertificateMachine.Assignment
@@ -17,13 +17,13 @@ package struct CertificateOrder: Sendable {
 
     private var job: CertificateJob { self.assignment.job }
 
-    /// Orders until there is a certificate, or there can be none for now.
+    /// Runs the order until it succeeds or this attempt fails.
     func run() async -> CertificateMachine.Outcome {
         do throws(OrderMachine.Failure) {
             let known = self.job.isAccount ? self.assignment.account?.key ?? self.assignment.key : self.assignment.key
             let key = known.flatMap { SigningKey(pem: Array($0.utf8)) } ?? SigningKey.make()
             guard let key else {
-                throw OrderMachine.Failure(text: "the system has no random numbers", isTemporary: true)
+                throw OrderMachine.Failure(text: "cannot generate a key: no random source", isTemporary: true)
             }
             var machine = try self.machine(key)
             var proofs: [OrderMachine.Proof] = []
@@ -35,16 +35,16 @@ package struct CertificateOrder: Sendable {
             }
             if let problem = machine.emailProblem {
                 let metadata: Logger.Metadata = ["authority": "\(self.job.authority)", "reason": "\(problem)"]
-                self.keeper.logger.warning("the authority does not take the email address", metadata: metadata)
+                self.keeper.logger.warning("ACME server rejected the email address", metadata: metadata)
             }
             if let dns = self.section.dns {
                 let (records, shown) = (TextRecords(dns: dns, alias: self.keeper.alias), proofs)
-                // In a task of its own, since this one may be cancelled.
+                // Use a separate task, since this one may be cancelled.
                 await Task { await records.cleanUp(shown) }.value
             }
             return try result.get()
         } catch {
-            // The node ends, or the settings have changed, so that what failed may do no more.
+            // Cancellation means shutdown or new settings, so the failure does not count.
             return Task.isCancelled ? .dropped : .failed(error)
         }
     }
@@ -53,12 +53,12 @@ package struct CertificateOrder: Sendable {
         let account = self.assignment.account
         guard let accountKey = self.job.isAccount ? key : account.flatMap({ SigningKey(pem: Array($0.key.utf8)) })
         else {
-            throw OrderMachine.Failure(text: "the account's key cannot be used")
+            throw OrderMachine.Failure(text: "invalid ACME account key")
         }
         var goal: OrderMachine.Goal?
         if !self.job.isAccount {
             guard let request = CertificateRequest.der(names: self.job.names.map { .init(text: $0) }, key: key) else {
-                throw OrderMachine.Failure(text: "no request can be made for this name")
+                throw OrderMachine.Failure(text: "cannot create a CSR for this name")
             }
             goal = OrderMachine.Goal(
                 names: self.job.names,
@@ -84,16 +84,16 @@ package struct CertificateOrder: Sendable {
     private static func binding(_ account: Certificates.Account) throws(OrderMachine.Failure) -> AccountKey.Binding {
         guard let bytes = try? NamedFile(path: account.keyFile, sizeMax: self.keySizeMax).bytes,
             let binding = AccountKey.Binding(keyID: account.keyID, text: bytes)
-        else { throw OrderMachine.Failure(text: "\(account.keyFile) has no key in base64") }
+        else { throw OrderMachine.Failure(text: "\(account.keyFile) does not contain a base64 key") }
         return binding
     }
 
-    /// What is wrong with the file of an account's key.
+    /// Validates an external account key file.
     package static func problems(ofKey path: String) -> [FileProblem] {
         do throws(FileFailure) {
             let bytes = try NamedFile(path: path, sizeMax: keySizeMax).bytes
             return AccountKey.Binding(keyID: "", text: bytes) == nil
-                ? [FileProblem("\(path): has no key in base64")] : []
+                ? [FileProblem("\(path): does not contain a base64 key")] : []
         } catch {
             return [FileProblem("\(path): cannot be read: \(error.text)")]
         }
@@ -107,7 +107,7 @@ package struct CertificateOrder: Sendable {
         let authority = AuthorityClient(client: self.client)
         var end = ContinuousClock.now + Self.patience
         var progress = CertificateMachine.Progress(key: String(decoding: key.pem, as: UTF8.self), order: machine.order)
-        // A member that goes on with this order has the same key, and so the same account and the same certificate.
+        // Share the key, so that a member that resumes this order gets the same account or certificate.
         self.keeper.report(.progress(self.job, progress))
         var (isAtWork, account) = (false, self.assignment.account)
         var step = machine.resume()
@@ -116,7 +116,7 @@ package struct CertificateOrder: Sendable {
             case .send(let request):
                 do throws(HTTPClient.Failure) {
                     let (answer, time) = try await authority.send(request)
-                    // By a wrong clock this node may have taken a job for due that is not.
+                    // With a wrong local clock, the job may not really be due.
                     let isDue = await self.keeper.isDue(self.job, at: time)
                     if !isAtWork, !isDue, !self.tellsEmail { return .dropped }
                     isAtWork = true
@@ -145,14 +145,14 @@ package struct CertificateOrder: Sendable {
             case .failed(let failure): throw failure
             }
         }
-        let remark = machine.remark.map { "; its last words: \($0)" } ?? ""
-        throw OrderMachine.Failure(text: "the authority takes longer than \(Self.patience)\(remark)", isTemporary: true)
+        let remark = machine.remark.map { "; last error: \($0)" } ?? ""
+        throw OrderMachine.Failure(text: "ACME order timed out after \(Self.patience)\(remark)", isTemporary: true)
     }
 
-    /// Whether the account exists, and the authority is to be told another email address.
+    /// Whether the job updates the email address of an existing account.
     private var tellsEmail: Bool { self.job.isAccount && self.assignment.account != nil }
 
-    /// Tells the other members what has changed about the account.
+    /// Shares changes to the account with the other members.
     private func share(_ machine: OrderMachine, _ account: inout SharedAccount?) {
         guard let before = account, let url = machine.account.url else { return }
         let now = SharedAccount(key: before.key, url: url, email: machine.knownEmail)
@@ -161,7 +161,7 @@ package struct CertificateOrder: Sendable {
         self.keeper.report(.account(now, authority: self.job.authority))
     }
 
-    /// Puts the proofs where the authority looks for them.
+    /// Publishes the challenge responses in DNS or on all members.
     private func present(
         _ proofs: [OrderMachine.Proof],
         _ progress: inout CertificateMachine.Progress
@@ -183,14 +183,14 @@ package struct CertificateOrder: Sendable {
         let account = machine.account.url ?? ""
         if let chain = self.section.chain, CertificateFacts.chainEnd(of: pem) != chain {
             self.keeper.logger.warning(
-                "the authority has no such chain; going on with its usual one",
+                "preferred chain not offered; using the CA's default chain",
                 metadata: ["name": "\(self.job.name)", "chain": "\(chain)"]
             )
         }
         guard
             var certificate = IssuedCertificate(name: self.job.name, chain: pem, key: key, account: account)
         else {
-            return .failed(OrderMachine.Failure(text: "what the authority has issued is no certificate for this name"))
+            return .failed(OrderMachine.Failure(text: "ACME server returned an invalid certificate for this name"))
         }
         certificate.proof = machine.goal?.challenge.rawValue
         return .issued(certificate)
@@ -203,15 +203,15 @@ package struct CertificateOrder: Sendable {
         switch outcome {
         case .account(let account) where self.tellsEmail:
             guard account.email == self.section.email else { break }
-            logger.notice("the authority has the new email address", metadata: metadata)
-        case .account: logger.notice("an account was made at the authority", metadata: metadata)
+            logger.notice("ACME account email updated", metadata: metadata)
+        case .account: logger.notice("ACME account registered", metadata: metadata)
         case .issued(let certificate):
             metadata["issuer"] = "\(certificate.issuer)"
-            logger.notice("a certificate was issued", metadata: metadata)
+            logger.notice("certificate issued", metadata: metadata)
         case .failed(let failure):
             metadata["reason"] = "\(failure.text)"
             logger.error(
-                self.job.isAccount ? "no account can be made at the authority" : "no certificate was issued",
+                self.job.isAccount ? "ACME account registration failed" : "certificate order failed",
                 metadata: metadata
             )
         case .dropped: break
@@ -220,14 +220,14 @@ package struct CertificateOrder: Sendable {
 }
 
 extension OrderMachine.Challenge {
-    /// The ways to prove names that a configuration allows, the preferred one first.
+    /// Returns the challenge types that a configuration allows, in order of preference.
     static func ways(of section: Certificates) -> [Self] {
         section.dns == nil ? section.challenges.compactMap { Self(rawValue: $0.rawValue) } : [.dns]
     }
 }
 
 extension Duration {
-    /// The durations, each of this length but the last one, that make up the whole.
+    /// Splits the duration into intervals of `length`, of which the last may be shorter.
     func parts(of length: Duration) -> [Duration] {
         var (parts, rest) = ([Duration](), self)
         while rest > .zero {

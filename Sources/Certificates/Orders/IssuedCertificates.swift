@@ -6,38 +6,39 @@ import NIOConcurrencyHelpers
 package import NIOSSL
 import Synchronization
 
-/// Certificates that were ordered from authorities, and the answers to their challenges; listeners of all event loops read them.
+/// The ACME certificates and challenge responses, shared by the listeners of all event loops.
 package final class IssuedCertificates: Sendable {
     private struct State {
         var published = CertificateMachine.Published()
         var changes = 0
-        /// By the name that they were ordered for.
+        /// The loaded certificates, by the name they were ordered for.
         var identities: [String: Identity] = [:]
-        /// Certificates that stand in for those that are missing, by their names.
+        /// Self-signed placeholders for missing certificates, by their names.
         var placeholders: [[String]: Identity] = [:]
-        /// The key of all such certificates.
+        /// The key of all self-signed certificates.
         var key: SigningKey?
-        /// What authorities get that look for a proof by TLS, by the server name that they ask for.
+        /// The TLS-ALPN-01 challenge contexts by SNI name.
         var proofs: [String: (answer: String, context: NIOSSLContext)] = [:]
     }
 
-    /// The protocol by which authorities ask for a proof in a TLS handshake (RFC 8737, 3).
+    /// The ALPN protocol of TLS-ALPN-01 validation (RFC 8737 section 3).
     package static let proofProtocol = "acme-tls/1"
 
-    /// How long a certificate is valid that stands in for another: nobody trusts it anyway.
+    /// A placeholder's validity in seconds.
+    ///
+    /// It can be long, since no client trusts it.
     private static let placeholderLife = 10 * 365 * 86_400
-    /// The most names that one of those certificates has.
+    /// The maximum number of names in a placeholder.
     private static let placeholderNamesMax = 100
 
     private let state = NIOLockedValueBox(State())
     private let hasProofs = Atomic(false)
 
-    /// Before any certificate was ordered.
     package init() {}
 
-    /// Replaces the certificates and answers that are in use.
+    /// Replaces the certificates and challenge responses in use.
     ///
-    /// - Returns: Names whose certificates cannot be used.
+    /// - Returns: The names whose certificates failed to load.
     func replace(_ published: CertificateMachine.Published) -> [String] {
         self.replaceProofs(published.answers)
         let (before, known) = self.state.withLockedValue { ($0.published.certificates, $0.identities) }
@@ -88,7 +89,7 @@ package final class IssuedCertificates: Sendable {
         self.hasProofs.store(!proofs.isEmpty, ordering: .releasing)
     }
 
-    /// The TLS of a connection whose certificate proves a name; nil when the library fails.
+    /// Builds the TLS context for a TLS-ALPN-01 challenge; returns nil if BoringSSL fails.
     private static func proof(_ answer: String, for name: String, key: SigningKey) -> NIOSSLContext? {
         let now = Int(time(nil))
         let hash = SHA256.hash(Array(answer.utf8))
@@ -110,18 +111,18 @@ package final class IssuedCertificates: Sendable {
         return try? NIOSSLContext(configuration: tls)
     }
 
-    /// Whether an authority may come to look for a proof by TLS.
+    /// Whether a TLS-ALPN-01 challenge is pending.
     package var awaitsProofs: Bool { self.hasProofs.load(ordering: .acquiring) }
 
-    /// The TLS for an authority that looks for the proof of a name; nil where none is expected.
+    /// Returns the TLS context of the pending TLS-ALPN-01 challenge for an SNI name, if any.
     package func proof(of name: String) -> NIOSSLContext? { self.state.withLockedValue { $0.proofs[name]?.context } }
 
-    /// How often certificates have changed.
+    /// Increases whenever the certificates change.
     var changes: Int { self.state.withLockedValue { $0.changes } }
 
-    /// The certificates for some names, in their order, and then a self-signed one for the names that have none yet.
+    /// Returns the certificates for `names` in order, followed by a self-signed one for names without any.
     ///
-    /// Names that share a certificate have spaces in between. Until it is there each has the one that it had.
+    /// Names that share a certificate are joined with spaces. Until it is issued, each keeps its previous certificate.
     func identities(for names: [String]) -> [Identity] {
         let known = self.state.withLockedValue { $0.identities }
         var identities = names.compactMap { known[$0] }
@@ -160,9 +161,9 @@ package final class IssuedCertificates: Sendable {
         }
     }
 
-    /// The answer to an authority's challenge; nil where there is none.
+    /// Returns the response to an HTTP-01 challenge token, if any.
     ///
-    /// `isExpected`: Whether only challenges are answered that belong to an order of these nodes.
+    /// If `isExpected`, only tokens of this cluster's pending orders get a response.
     package func answer(to token: String, isExpected: Bool) -> String? {
         self.state.withLockedValue { state in
             if let answer = state.published.answers[token] { return answer }

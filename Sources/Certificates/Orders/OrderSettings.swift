@@ -3,17 +3,19 @@ import Base
 import Cryptography
 import Glibc
 
-/// What orders depend on at this node: the section `certificates` and the files that it names.
+/// The local settings that affect ACME orders: the `certificates` section and the files it references.
 struct OrderSettings: Sendable {
-    /// Bytes of a file that count; programs may be large.
+    /// The maximum number of bytes read per file, since hook programs may be large.
     private static let sizeMax = 1 << 20
 
     let section: Certificates
-    /// A hash over the section and its files; with another one, the reason of a failure may be gone.
+    /// A hash of the section and its files.
+    ///
+    /// If it changes, the cause of a failure may have been fixed.
     let mark: String
     private let stamps: [FileStamp?]
 
-    /// The settings at this moment; blocks.
+    /// Captures the current settings; blocks on file I/O.
     init(_ section: Certificates) {
         self.section = section
         let files = section.files
@@ -22,7 +24,7 @@ struct OrderSettings: Sendable {
         self.mark = Self.mark("\(section)", files.map(Self.content))
     }
 
-    /// Whether the section and its files are still these; blocks.
+    /// Whether the section and its files are unchanged; blocks on file I/O.
     func isCurrent(_ section: Certificates) -> Bool {
         self.section == section && self.stamps == section.files.map { FileStamp(path: $0) }
     }
@@ -33,7 +35,7 @@ struct OrderSettings: Sendable {
         String(Spread.number(([text] + parts).joined(separator: "\n")), radix: 16)
     }
 
-    /// A text that changes with a file's content, and with whether the node may read or run it.
+    /// Returns a string that changes with a file's content and permissions.
     private static func content(_ path: String) -> String {
         do throws(FileFailure) {
             let file = try NamedFile(path: path, sizeMax: self.sizeMax, isRegular: true)

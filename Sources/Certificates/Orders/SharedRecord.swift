@@ -1,12 +1,12 @@
 import Base
 import Cryptography
 
-/// A record that all members share: an account, a certificate, or the state of an order.
+/// A replicated record: an ACME account, a certificate or an order's state.
 ///
-/// Of two records about one subject the higher one wins, on every node and in whatever order they arrive. So members agree by
-/// exchanging their records, even after a partition, and no clock is involved.
+/// Of two records with the same subject, the higher one wins regardless of arrival order. Members therefore converge by
+/// exchanging records, even after a partition, without relying on clocks.
 struct SharedRecord: Codable, Sendable, Hashable {
-    /// What the record is about, such as `certificate AUTHORITY NAME`.
+    /// The record's key, such as `certificate DIRECTORY_URL NAME`.
     var subject: String
     /// One more than the generation of the record that this one replaced.
     var generation: UInt64
@@ -24,7 +24,7 @@ struct SharedRecord: Codable, Sendable, Hashable {
         case text = "text"
     }
 
-    /// Whether it replaces another one about the same subject.
+    /// Whether this record supersedes another with the same subject.
     func wins(over other: SharedRecord) -> Bool {
         (generation, rank, text) > (other.generation, other.rank, other.text)
     }
@@ -38,11 +38,11 @@ struct SharedRecord: Codable, Sendable, Hashable {
 
 /// One member's copy of the shared records.
 struct RecordStore: Sendable {
-    /// Records at most.
+    /// The maximum number of records.
     ///
-    /// A name has two with each authority, so this is enough for 15,000 names.
+    /// A name needs two per CA, so this is enough for 15,000 names.
     static let countMax = 30_000
-    /// Bytes of a record's text, at most.
+    /// The maximum size of a record's JSON in bytes.
     static let textMax = 64 << 10
     /// The highest generation that is accepted, so that there is always a next one.
     static let generationMax: UInt64 = 1 << 62
@@ -76,7 +76,7 @@ struct RecordStore: Sendable {
 
     var fingerprints: [UInt64] { Array(hashes.values) }
 
-    /// Records whose hashes are not among these, as many as fit into an answer.
+    /// Returns the records whose hashes are not in `known`, up to the response size limit.
     func missing(from known: Set<UInt64>, sizeMax: Int) -> [SharedRecord] {
         var (size, missing) = (0, [SharedRecord]())
         for (subject, hash) in hashes.sorted(by: { $0.key < $1.key }) where !known.contains(hash) {
@@ -91,10 +91,10 @@ struct RecordStore: Sendable {
 
 /// The messages by which members exchange records.
 enum RecordExchange {
-    /// Bytes of an answer at most, unless a single record is larger.
+    /// The maximum response size in bytes, unless a single record is larger.
     static let sizeMax = 1 << 20
 
-    /// The question: the hashes of the records that the asker has, eight bytes each.
+    /// Encodes a pull request: the requester's record hashes, eight bytes each.
     static func question(having hashes: [UInt64]) -> [UInt8] {
         hashes.flatMap { hash in (0..<8).map { UInt8(truncatingIfNeeded: hash >> ($0 * 8)) } }
     }
@@ -109,27 +109,27 @@ enum RecordExchange {
         return hashes
     }
 
-    /// The records in an answer; nil when it is not valid.
+    /// Decodes a pull response; returns nil if it is invalid.
     static func records(of answer: [UInt8]) -> [SharedRecord]? {
         JSONText.decode([SharedRecord].self, from: answer)
     }
 }
 
-/// Something that one member does for the whole cluster: ordering a certificate, or creating the account.
+/// A task that one member performs for the whole cluster: ordering a certificate or registering the account.
 struct CertificateJob: Hashable, Sendable, Comparable {
-    /// The directory of the authority.
+    /// The ACME directory URL.
     var authority: String
-    /// The name that gets a certificate, or several with spaces in between; empty for the account at the authority.
+    /// The certificate's space-separated names; empty for the account job.
     var name: String
 
-    /// By authority, then by name; an account goes first.
+    /// Orders by ACME server and then by name, so the account job comes first.
     static func < (one: Self, other: Self) -> Bool {
         (one.authority, one.name) < (other.authority, other.name)
     }
 
     var isAccount: Bool { name.isEmpty }
     var names: [String] { Self.names(of: name) }
-    /// The names below which DNS records prove them: `example.com` for `*.example.com`, too.
+    /// The domains that hold the DNS-01 records, such as `example.com` for `*.example.com`.
     var places: Set<String> { Set(names.map { $0.hasPrefix("*.") ? String($0.dropFirst(2)) : $0 }) }
 
     static func names(of text: String) -> [String] { text.split(separator: " ").map(String.init) }
@@ -138,12 +138,12 @@ struct CertificateJob: Hashable, Sendable, Comparable {
     var certificateSubject: String { "certificate \(authority) \(name)" }
 }
 
-/// The cluster's account at an authority.
+/// The cluster's ACME account.
 struct SharedAccount: Codable, Sendable, Equatable {
     /// The private key in PEM.
     var key: String
     var url: String
-    /// The email address that the authority has; nil for none, and where a member of an earlier release wrote the record.
+    /// The registered email address; nil if there is none or an earlier release wrote the record.
     var email: String?
 
     private enum CodingKeys: String, CodingKey {
@@ -157,29 +157,29 @@ struct SharedAccount: Codable, Sendable, Equatable {
 
     static func subject(_ authority: String) -> String { "account \(authority)" }
 
-    /// The contents of the record after the authority has closed the account: no release reads them as an account.
+    /// The tombstone for a closed account, which no release decodes as an account.
     ///
     /// Records are never removed.
     static let closed: [String: String] = [:]
 }
 
 struct IssuedCertificate: Codable, Sendable, Equatable {
-    /// The name that it was ordered for, or several with spaces in between.
+    /// The space-separated names that the certificate was ordered for.
     var name: String
     /// The certificate and its intermediate certificates, in PEM.
     var chain: String
     /// The private key in PEM.
     var key: String
-    /// From when it is valid, in seconds since 1970.
+    /// The start of validity in Unix seconds.
     var notBefore: Int
-    /// Until when it is valid, in seconds since 1970.
+    /// The expiry in Unix seconds.
     var notAfter: Int
     var issuer: String
     /// The certificate's identifier, which RFC 9773 defines.
     var identifier: String
     /// The URL of the account that ordered it.
     var account: String
-    /// The way in which the name was proved, as ACME calls it; the next order begins with it.
+    /// The ACME challenge type that succeeded, which the next order tries first.
     var proof: String?
 
     private enum CodingKeys: String, CodingKey {
@@ -209,10 +209,9 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
         self.account = account
     }
 
-    /// When to renew if the authority suggests no time: after two thirds of the certificate's life.
+    /// The renewal time if the CA suggests none: after two thirds of the certificate's lifetime.
     ///
-    /// Up to a twentieth of its life is subtracted, a different part for each name, so that many certificates are not renewed at
-    /// once.
+    /// A per-name jitter of up to 5% of the lifetime is subtracted to spread out renewals.
     var renewal: Int {
         let life = max(0, notAfter - notBefore)
         return notBefore + life * 2 / 3 - life / 20 * Int(Spread.number(name, notAfter) % 1_000) / 1_000
@@ -226,21 +225,21 @@ struct Course: Codable, Sendable, Equatable {
     var order: String?
     /// The key that the certificate will have.
     var key: String?
-    /// The tokens that the authority will ask for, with the responses.
+    /// The key authorizations by challenge token.
     var answers: [String: String]?
-    /// Attempts that failed in a row.
+    /// The number of consecutive failed attempts.
     var failures = 0
     /// Why the last attempt failed.
     var error: String?
     /// The earliest time for the next attempt, in seconds since 1970.
     var retryAt: Int?
-    /// The settings (``CertificateMachine/Wish/settings``) with which attempts failed, the last ones at the end.
+    /// The hashes of the settings that failed, most recent last.
     ///
-    /// nil where a member of an earlier release wrote the record: then the pause holds whatever the settings are.
+    /// Nil if an earlier release wrote the record, in which case the backoff applies to any settings.
     var tried: [String]?
-    /// When the authority wants the certificate to be renewed.
+    /// The renewal time chosen from the CA's suggested window.
     var renewAt: Int?
-    /// Whether an operator wants a new certificate at once.
+    /// Whether an operator has forced a renewal.
     var isRequested: Bool?
 
     private enum CodingKeys: String, CodingKey {
@@ -271,7 +270,7 @@ extension IssuedCertificate {
 }
 
 extension SharedAccount {
-    /// Reads the contents of a record; nil when they are not valid, or stand for no account.
+    /// Decodes a record; returns nil if it is invalid or a tombstone.
     init?(record text: [UInt8]) {
         guard let account = JSONText.decode(Self.self, from: text) else { return nil }
         self = account
@@ -288,7 +287,7 @@ extension Course {
     }
 }
 
-/// Evenly distributed numbers that are the same on every node.
+/// A uniformly distributed hash that is identical on every node.
 enum Spread {
     static func number(_ text: String, _ number: Int = 0) -> UInt64 {
         SHA256.hash(Array("\(text) \(number)".utf8)).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }

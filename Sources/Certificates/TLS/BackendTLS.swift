@@ -17,26 +17,30 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     private let present: NIOLockedValueBox<Snapshot>
     private let failures: FailureLog?
 
-    /// What was read from one version of the files.
+    /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
         let identity: Identity?
         let authorities: [NIOSSLCertificate]?
-        /// The same where the TLS library cannot verify backends by them; else nil.
+        /// Trust anchors for custom verification.
+        ///
+        /// Set only if NIOSSL cannot verify against these CAs itself.
         let anchors: TrustAnchors?
         let context: NIOSSLContext
-        /// The TLS context for connections of tcp listeners, which negotiate no protocol; nil where none come.
+        /// The TLS context without ALPN for TCP listeners; nil if none uses the pool.
         let streamContext: NIOSSLContext?
-        /// The TLS context for HTTP/1.1 alone, where ``context`` may negotiate HTTP/2; else nil.
+        /// An HTTP/1.1-only context.
+        ///
+        /// Set only if ``context`` may negotiate HTTP/2.
         let textContext: NIOSSLContext?
-        /// The state of the system's file of authorities, where these are trusted; else nil.
+        /// The file stamp of the system CA bundle, if it is used.
         let systemStamp: FileStamp?
     }
 
-    /// Reads the files; blocks.
+    /// Loads the files, blocking.
     ///
-    /// `failures`: Where handshakes that fail are told; nil for nowhere.
+    /// Failed handshakes are logged to `failures`, if given.
     ///
-    /// - Throws: ``TLSFault`` for a file that cannot be used.
+    /// - Throws: ``TLSFault`` for an unusable file.
     package init(_ configured: Pool.TLS, failures: FailureLog? = nil) throws {
         self.configured = configured
         self.failures = failures
@@ -44,9 +48,9 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         self.present = NIOLockedValueBox(try Self.load(configured, previous: nil))
     }
 
-    /// Reads the TLS settings of a pool; nil without TLS.
+    /// Loads a pool's TLS settings, or returns nil without TLS.
     ///
-    /// Logs a warning when nothing proves who the backends are.
+    /// Logs a warning if certificate verification is disabled.
     package static func made(for pool: Pool, logger: Logger) throws -> BackendTLS? {
         guard let configured = pool.tls else { return nil }
         let tls = try BackendTLS(configured, failures: FailureLog(pool: pool.name, logger: logger))
@@ -59,7 +63,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         return tls
     }
 
-    /// The certificate that this node shows to backends; nil for none.
+    /// The client certificate presented to backends, if any.
     package var identity: Identity? { self.present.withLockedValue { $0.identity } }
 
     /// The TLS context of new connections.
@@ -70,16 +74,14 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     /// Blocks.
     package func load() throws { self.apply(try self.read()) }
 
-    /// Reads the files and changes nothing.
-    ///
-    /// Blocks.
+    /// Reads the files without applying them; blocks.
     package func read() throws -> Snapshot {
         try Self.load(self.configured, previous: self.present.withLockedValue { $0 })
     }
 
-    /// Uses what was read from now on.
+    /// Applies a snapshot to new connections.
     ///
-    /// - Returns: Whether new connections use something else from now on.
+    /// - Returns: Whether the TLS context changed.
     @discardableResult
     package func apply(_ new: Snapshot) -> Bool {
         self.present.withLockedValue { present in
@@ -89,15 +91,15 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         }
     }
 
-    /// TLS for one connection to a backend.
+    /// Creates the TLS handler for a backend connection.
     ///
     /// - Parameters:
-    ///   - endpoint: The backend's address as configured.
-    ///   - host: The host that the request is for (``RequestedName``), which counts where the pool asks for hosts; nil for none.
-    ///   - isStream: Whether it passes on what comes to a tcp listener.
-    ///   - isText: Whether it speaks HTTP/1.1 whatever the pool does.
-    /// - Returns: The handler next to the socket.
-    /// - Throws: `NIOSSLExtraError` for a name that cannot be asked for, which a checked configuration does not hold.
+    ///   - endpoint: The backend's configured address.
+    ///   - host: The request's host (``RequestedName``), used as SNI if the pool is configured that way.
+    ///   - isStream: Whether the connection carries a TCP listener's stream.
+    ///   - isHTTP1: Whether to use HTTP/1.1 regardless of the pool's protocol.
+    /// - Returns: The first handler of the pipeline.
+    /// - Throws: `NIOSSLExtraError` for an invalid SNI name, which a validated configuration cannot contain.
     package func handler(
         for endpoint: Endpoint,
         host: String? = nil,
@@ -109,7 +111,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         let asked = self.serverName(of: endpoint, host: host)
         if let anchors = present.anchors {
             return try NIOSSLClientHandler(context: context, serverHostname: asked) { chain, promise in
-                // The library itself compares an address.
+                // NIOSSL verifies IP addresses itself.
                 let isNamed = asked.map { ServerNames([chain.first?.alternativeHostNames ?? []]).index(for: $0) != nil }
                 let isGood = isNamed != false && anchors.verify(chain, for: .server)
                 promise.succeed(isGood ? .certificateVerified : .failed)
@@ -118,8 +120,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         guard self.configured.verifies, let name = asked else {
             return try NIOSSLClientHandler(context: context, serverHostname: asked)
         }
-        // The library would accept a certificate for the address, or with a common name, where a host name is expected; RFC 9525
-        // does not allow that.
+        // NIOSSL would accept an IP address or common name match for a host name, which RFC 9525 forbids.
         return try NIOSSLClientHandler._makeSSLClientHandler(context: context, serverHostname: name) {
             certificate,
             channel in
@@ -136,28 +137,28 @@ package final class BackendTLS: Sendable, ExpiringFiles {
             + ExpiryNotice.texts(place ?? "", present.authorities ?? [], at: now)
     }
 
-    /// A connection to a backend has ended, which had accepted it: the log has why where that was for its TLS.
+    /// Logs the reason if an established backend connection ended because of TLS.
     ///
     /// - Parameters:
-    ///   - error: Why it ended; nil for no error.
-    ///   - backend: Its name.
-    ///   - host: The host that it was asked for; nil for none.
-    ///   - isSecured: Whether the handshake was done.
+    ///   - error: The error that ended the connection, if any.
+    ///   - backend: The backend's name.
+    ///   - host: The requested host, if any.
+    ///   - isSecured: Whether the handshake had completed.
     package func connectionEnded(_ error: (any Error)?, at backend: String, host: String?, isSecured: Bool) {
         let fault = error.flatMap { BackendTLSError($0) }
-        // With TLS 1.3 a backend that refuses this node's certificate, or misses one, says so only after the handshake.
+        // With TLS 1.3, a backend reports a missing or rejected client certificate only after the handshake.
         guard !isSecured || fault?.kind == .alert else { return }
         let reason = fault?.text ?? BackendTLSError.text(ofEnd: error)
         self.failures?.tell(reason, backend: backend, host: host)
     }
 
-    /// No connection to a backend could be opened: the log has why where that was for its TLS.
+    /// Logs the reason if a backend connection failed to open because of TLS.
     package func handshakeFailed(_ error: any Error, at backend: String, host: String? = nil) {
         guard let reason = BackendTLSError(error)?.text else { return }
         self.failures?.tell(reason, backend: backend, host: host)
     }
 
-    /// The name that a backend's certificate must have; nil where its IP address counts.
+    /// Returns the name that the backend's certificate must match, or nil to match its IP address.
     func serverName(of endpoint: Endpoint, host: String? = nil) -> String? {
         if self.configured.asksForHosts, let host { return host }
         if let name = self.configured.serverName { return name }
@@ -166,7 +167,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
     }
 
     private static func load(_ configured: Pool.TLS, previous: Snapshot?) throws -> Snapshot {
-        // What is supplied changes only with the settings.
+        // Inline certificates change only with the settings.
         if configured.supplied != nil, let previous { return previous }
         let identity = try configured.certificate.map { try Identity($0) } ?? configured.supplied?.identity
         let authorities = try configured.authorities.map { try Identity.chain(of: $0) } ?? configured.supplied?.anchors
@@ -176,7 +177,7 @@ package final class BackendTLS: Sendable, ExpiringFiles {
             case (let before?, let now?): before.isSame(as: now)
             default: false
             }
-        // Taken before the library reads them, so that a change in between is noticed at the next check.
+        // Stat the bundle before NIOSSL reads it, so that the next check notices a change in between.
         let systemStamp = configured.usesSystem ? SystemAuthorities.path.flatMap { FileStamp(path: $0) } : nil
         if let previous, isSame, previous.authorities == authorities, previous.systemStamp == systemStamp {
             return previous
@@ -216,21 +217,20 @@ package final class BackendTLS: Sendable, ExpiringFiles {
         do {
             return try NIOSSLContext(configuration: tls)
         } catch  where configured.verifies && authorities == nil {
-            throw TLSFault("tls", "the system's authorities cannot be read; install ca-certificates, or name a ca")
+            throw TLSFault("tls", "cannot read the system CA store; install ca-certificates or set ca")
         }
     }
 }
 
 extension BackendTLS {
-    /// Tells the log why handshakes with a pool's backends fail: each reason of a backend once a minute.
+    /// Logs failed backend handshakes, at most once a minute per backend and reason.
     package final class FailureLog: Sendable {
         private static let pause = TimeAmount.minutes(1)
-        /// Reasons that are remembered at most.
+        /// The maximum number of remembered reasons.
         private static let limit = 1_024
 
         private let pool: String
         private let logger: Logger
-        /// When each was told last.
         private let told = NIOLockedValueBox<[String: NIODeadline]>([:])
 
         fileprivate init(pool: String, logger: Logger) {
@@ -249,7 +249,7 @@ extension BackendTLS {
             guard isNews else { return }
             var metadata: Logger.Metadata = ["pool": "\(self.pool)", "backend": "\(backend)", "reason": "\(reason)"]
             if let host { metadata["host"] = "\(host)" }
-            self.logger.warning("a handshake with a backend failed", metadata: metadata)
+            self.logger.warning("backend TLS handshake failed", metadata: metadata)
         }
     }
 }
@@ -260,10 +260,9 @@ extension Pool.TLS {
         self.agreesOnProtocol ? ["h2", "http/1.1"] : [self.wantsHTTP2 ? "h2" : "http/1.1"]
     }
 
-    /// Whether certificates of the system's authorities are trusted.
     fileprivate var usesSystem: Bool { self.verifies && self.authorities == nil && self.supplied?.authorities == nil }
 
-    /// All files that it names, and the system's where it names no authorities.
+    /// The files to watch, including the system CA bundle if it is used.
     fileprivate var files: [String] {
         [
             self.usesSystem ? SystemAuthorities.path : self.authorities, self.certificate?.certificate,
@@ -272,14 +271,14 @@ extension Pool.TLS {
     }
 }
 
-/// The file with the authorities that this host trusts.
+/// Locates the system's CA bundle.
 enum SystemAuthorities {
-    /// The paths at which distributions have it, in the library's order.
+    /// The bundle paths of Linux distributions, in NIOSSL's search order.
     private static let places = [
         "/etc/ssl/certs/ca-certificates.crt",  // Debian, Ubuntu, Arch, Alpine
         "/etc/pki/tls/certs/ca-bundle.crt",  // Fedora
     ]
 
-    /// Nil where there is none.
+    /// The first bundle path that exists, if any.
     static var path: String? { self.places.first { access($0, F_OK) == 0 } }
 }

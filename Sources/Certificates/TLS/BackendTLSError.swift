@@ -1,72 +1,72 @@
 import NIOCore
 import NIOSSL
 
-/// Why TLS with a backend failed, as far as an operator can act on it.
+/// A backend TLS failure, classified and described for operators.
 package struct BackendTLSError {
     package enum Kind: Equatable {
         /// The backend's certificate is for other names.
         case name
-        /// The backend's certificate is of no known authority, has expired, or is not valid yet.
+        /// The backend's certificate is untrusted, expired or not yet valid.
         case certificate
-        /// The backend refused with an alert.
+        /// The backend sent a TLS alert.
         case alert
-        /// The backend speaks no TLS, or none in common.
+        /// The backend does not support TLS, or shares no version or cipher suite.
         case version
     }
 
     package let kind: Kind
-    /// For the log, one line.
+    /// A one-line log message.
     package let text: String
 
-    /// Nil for an error that has nothing to do with TLS, and for the end of a connection without a close_notify.
+    /// Returns nil for non-TLS errors and for a close without close_notify.
     ///
-    /// The library reports the kind of error only by the name that BoringSSL gives it.
+    /// NIOSSL exposes the kind of error only through BoringSSL's error name.
     package init?(_ error: any Error) {
         guard error is NIOSSLError || error is NIOSSLExtraError || error is BoringSSLError else { return nil }
         if case NIOSSLError.uncleanShutdown = error { return nil }
         let text = "\(error)"
         if error as? NIOSSLExtraError == .failedToValidateHostname {
             self.kind = .name
-            self.text = "TLS: its certificate is not for the name or address that was asked for"
+            self.text = "TLS: backend certificate does not match the requested name or address"
         } else if text.contains("CERTIFICATE_VERIFY_FAILED") {
             self.kind = .certificate
-            self.text = "TLS: its certificate is out of its time, or of no authority that the pool trusts"
+            self.text = "TLS: backend certificate is expired, not yet valid or issued by an untrusted CA"
         } else if let alert = Self.alert(in: text) {
             self.kind = .alert
-            self.text = "TLS: it refused this node with the alert \(alert)\(Self.remedy(alert))"
+            self.text = "TLS: backend sent alert \(alert)\(Self.remedy(alert))"
         } else if text.contains("EOF during handshake") {
             self.kind = .version
             self.text = Self.closing
         } else {
             self.kind = .version
-            self.text = "TLS: it speaks none, or no version or cipher suite in common"
+            self.text = "TLS: not supported by the backend, or no version or cipher suite in common"
         }
     }
 
-    /// Why a handshake came to nothing about which TLS says nothing; for the log.
+    /// Describes a handshake that ended without a TLS error.
     static func text(ofEnd error: (any Error)?) -> String {
         if case ChannelError.connectTimeout? = error {
-            return "TLS: it did not answer in time; it may speak none at this port"
+            return "TLS: handshake timed out; this port may not use TLS"
         }
         return self.closing
     }
 
-    private static let closing = "TLS: it closed the connection during the handshake; it may speak none at this port"
+    private static let closing = "TLS: connection closed during the handshake; this port may not use TLS"
 
-    /// What an alert mostly means, and what helps; empty where it says that itself.
+    /// Returns the usual cause and remedy of an alert, or an empty string if it is self-explanatory.
     private static func remedy(_ alert: String) -> String {
         switch alert {
         case "handshake_failure":
             ": there may be no cipher suite in common; an old server may need the pool's tls.ciphers"
-        case "protocol_version": ": it speaks older versions of TLS only"
-        case "unrecognized_name": ": it does not know the name that it was asked for; see the pool's tls.server_name"
+        case "protocol_version": ": the backend supports only older TLS versions"
+        case "unrecognized_name": ": the backend does not recognize the SNI name; see the pool's tls.server_name"
         case "certificate_required", "bad_certificate", "unknown_ca":
-            ": it wants a certificate of this node that it trusts; see the pool's tls.certificate"
+            ": the backend requires a trusted client certificate; see the pool's tls.certificate"
         default: ""
         }
     }
 
-    /// `BAD_CERTIFICATE` of `SSLV3_ALERT_BAD_CERTIFICATE`, in lower case.
+    /// Extracts the alert name, such as `bad_certificate` from `SSLV3_ALERT_BAD_CERTIFICATE`.
     private static func alert(in text: String) -> String? {
         let mark = "_ALERT_"
         var rest = Substring(text)

@@ -1,21 +1,23 @@
 package import HTTPWire
 
-/// Chooses which of a listener's certificates a client gets: the first for the name that it asks for whose key it can use.
+/// Selects a listener's certificate for a client: the first that matches the SNI name and has a supported key type.
 package final class CertificateChoice: Sendable {
     private let names: [[String]]
     private let kinds: [KeyKinds]
     private let all: ServerNames
-    /// The same for the certificates of each kind of key; empty where all are of one kind.
+    /// A name index per key type; empty if all certificates have the same type.
     private let byKind: [(kind: KeyKinds, names: ServerNames)]
-    /// Kinds of keys that the listener's cipher suites of TLS 1.2 are for.
+    /// The key types that the listener's TLS 1.2 cipher suites allow.
     private let kindsOfTLS12: KeyKinds
 
-    /// A choice among certificates, two at least; `ciphers`: The listener's suites of TLS 1.2.
+    /// Creates a selector for two or more certificates.
+    ///
+    /// `ciphers` are the listener's TLS 1.2 suites.
     convenience init(_ identities: [Identity], ciphers: [String]) {
         self.init(identities.map { ($0.names, $0.keyKind) }, ciphers: ciphers)
     }
 
-    /// A choice among certificates by their names and kinds of keys.
+    /// Creates a selector from the certificates' names and key types.
     init(_ certificates: [(names: [String], kind: KeyKinds)], ciphers: [String]) {
         let (names, kinds) = (certificates.map(\.names), certificates.map(\.kind))
         self.names = names
@@ -30,7 +32,7 @@ package final class CertificateChoice: Sendable {
         }
     }
 
-    /// Indices of certificates that a client may get though another one is for the same name and comes first.
+    /// The indices of certificates that may be chosen for their key type over an earlier one with the same name.
     var alternatives: [Int] {
         guard !self.byKind.isEmpty else { return [] }
         return self.names.indices.filter { place in
@@ -38,7 +40,7 @@ package final class CertificateChoice: Sendable {
         }
     }
 
-    /// The index of the first certificate for the name that is asked for, whatever its key.
+    /// Returns the index of the first certificate for an SNI name, ignoring key types.
     package func place(forName name: String?) -> Int { self.all.place(for: name) }
 
     /// The index of the certificate for a client with this ClientHello.
@@ -46,26 +48,25 @@ package final class CertificateChoice: Sendable {
         let first = self.place(forName: hello.serverName)
         let known = hello.speaksTLS13 ? hello.keyKinds : hello.keyKinds.intersection(self.kindsOfTLS12)
         guard !self.byKind.isEmpty, !known.contains(self.kinds[first]) else { return first }
-        // A client that asks for none of the names gets the first certificate, or another one for the same host whose key it can
-        // use.
+        // Without an SNI match, use the first certificate or one for the same host with a supported key type.
         let names = [hello.serverName, self.names[0].first].compactMap(\.self)
         guard let name = names.first(where: { self.all.index(for: $0) != nil }) else { return first }
         return self.byKind.filter { known.contains($0.kind) }.compactMap { $0.names.index(for: name) }.min() ?? first
     }
 
-    /// Whether a host has a certificate, and it is not the one at an index.
+    /// Whether `host` is covered by another certificate but not by the one at `index`.
     package func isElsewhere(_ host: String, than place: Int) -> Bool {
         guard let first = self.all.index(for: host), first != place else { return false }
         return ServerNames([self.names[place]]).index(for: host) == nil
     }
 }
 
-/// The certificate that a client was shown because of the name that it asked for.
+/// The certificate that was selected for a connection by SNI.
 package struct ShownCertificate {
     let choice: CertificateChoice
-    /// Its index among the listener's.
+    /// The index in the listener's certificates.
     let place: Int
-    /// The host that was last checked, since most requests of a connection are for one.
+    /// The last host checked, cached because most connections request only one.
     private var lastHost: [UInt8] = []
     private var isLastElsewhere = false
 
@@ -74,7 +75,7 @@ package struct ShownCertificate {
         self.place = place
     }
 
-    /// Whether another of the listener's certificates is for a host, and this one is not.
+    /// Whether `host` is covered by another of the listener's certificates but not by this one.
     package mutating func isElsewhere(_ host: UnsafeRawBufferPointer) -> Bool {
         if !host.elementsEqual(self.lastHost) {
             self.lastHost = Array(host)

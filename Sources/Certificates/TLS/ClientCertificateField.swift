@@ -1,16 +1,16 @@
 import Cryptography
 package import NIOSSL
 
-/// Writes the value of `X-Forwarded-Client-Cert` as Envoy does: what a backend may want to know of a verified certificate.
+/// Formats a verified client certificate as an Envoy-compatible `X-Forwarded-Client-Cert` value.
 package enum ClientCertificateField {
-    /// The most names of one kind that are written.
+    /// The maximum number of subject alternative names of each type.
     private static let namesMax = 16
-    /// Bytes of one name at most; a longer one is cut.
+    /// Names are truncated to this many bytes.
     private static let nameMax = 1_024
 
-    /// `By=…;Hash=…;Subject="CN=…";URI=…;DNS=…`.
+    /// Returns `By=…;Hash=…;Subject="CN=…";URI=…;DNS=…`.
     ///
-    /// `own`: The listener's certificate, whose URIs tell by whom the client's was received.
+    /// `own` is the listener's certificate, whose URIs become the `By` values.
     package static func value(of certificate: NIOSSLCertificate, own: NIOSSLCertificate?, subject: String) -> String {
         let bytes = (try? certificate.toDERBytes()) ?? []
         let digest = SHA256.hash(bytes).map { self.hexadecimal($0) }.joined()
@@ -28,7 +28,7 @@ package enum ClientCertificateField {
             .map { self.escaped($0.contents) }
     }
 
-    /// A name in which bytes that would end it, or the field, are percent-encoded as in URIs.
+    /// Percent-encodes the bytes that would terminate the name or the header.
     static func escaped(_ name: some Sequence<UInt8>) -> String {
         var escaped = ""
         for byte in name {

@@ -1,14 +1,16 @@
 import Cryptography
 import NIOSSL
 
-/// What is about to expire, in words for the log.
+/// Builds log warnings for certificates and CRLs that expire soon.
 enum ExpiryNotice {
-    /// Seconds before the end, at most: by then whoever renews a certificate of three months has done so twice over.
+    /// The longest warning period in seconds.
+    ///
+    /// A 90-day certificate is normally renewed with twice this time left.
     private static let longest = 14 * 86_400
 
-    /// The notice for something that is good from one time until another; nil while there is time, and once it is over.
+    /// Returns a warning if the validity period ends soon, but not once it has ended.
     ///
-    /// Times are in seconds since 1970. What lives shortly is renewed shortly before its end.
+    /// Times are Unix seconds. Short lifetimes get a shorter warning period, since they are renewed later.
     static func text(_ name: String, from begin: Int, to end: Int, at now: Int) -> String? {
         guard begin <= now, now <= end, end - now < min(self.longest, (end - begin) / 5) else { return nil }
         return "\(name) expires on \(CalendarDay.text(end)); renew it"
@@ -23,14 +25,16 @@ enum ExpiryNotice {
 }
 
 extension [NIOSSLCertificate] {
-    /// What a certificate of a file is called in messages; the first needs no number.
+    /// Labels a file's certificate for messages.
+    ///
+    /// The first is identified by the path alone.
     func name(of index: Int, in path: String) -> String {
         index == 0 ? path : "\(path): certificate \(index + 1) of \(self.count) (\(self[index].title))"
     }
 }
 
 extension NIOSSLCertificate {
-    /// Its common name, or the first that it has, for messages.
+    /// The common name, or else the first subject attribute, for messages.
     var title: String {
         let names = self.subjectName
         return (names.last { $0.type == .commonName } ?? names.first).map { String($0.value.prefix(100)) } ?? "no name"
@@ -38,9 +42,9 @@ extension NIOSSLCertificate {
 }
 
 extension RevocationLists.Authority {
-    /// The notice for its lists.
+    /// Returns the expiry warning for this CA's CRLs, if any.
     func notice(_ path: String, at now: Int) -> String? {
         guard let end = self.end, end < .max else { return nil }
-        return ExpiryNotice.text("\(path): the list of \(self.name)", from: self.begin, to: end, at: now)
+        return ExpiryNotice.text("\(path): the CRL of \(self.name)", from: self.begin, to: end, at: now)
     }
 }

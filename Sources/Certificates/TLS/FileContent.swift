@@ -1,8 +1,8 @@
 import Base
 
-/// A whole file of modest size.
+/// The contents of a small file.
 package struct FileContent: Sendable {
-    /// Bytes at most unless told otherwise: a bundle of all public authorities has a quarter of that.
+    /// The default size limit in bytes, about four times a bundle of all public CAs.
     static let sizeMax = 1 << 20
 
     package let bytes: [UInt8]
@@ -18,11 +18,11 @@ package struct FileContent: Sendable {
             self.bytes = file.bytes
             self.stamp = FileStamp(file.status)
         } catch {
-            guard case .system(let code) = error else { throw TLSFault(path, "is no file; give the path of a file") }
+            guard case .system(let code) = error else { throw TLSFault(path, "is not a regular file; check the path") }
             throw .unreadable(path, code)
         }
         guard self.bytes.count <= sizeMax else {
-            throw TLSFault(path, "is larger than \(sizeMax >> 20) MiB; give one that is not")
+            throw TLSFault(path, "is larger than \(sizeMax >> 20) MiB; use a smaller file")
         }
     }
 }

@@ -3,23 +3,23 @@ import NIOSSL
 /// Why a client's TLS handshake failed.
 package enum HandshakeFailure: UInt8, CaseIterable, Sendable {
     case plainHTTP
-    /// None of the client's versions of TLS is supported here.
+    /// The client offered no supported TLS version.
     case version
     /// No cipher suite or curve in common.
     case cipher
     /// The client's certificate is missing or not valid.
     case clientCertificate
-    /// The client refused, the certificate most likely.
+    /// The client sent an alert, most likely to reject the certificate.
     case alert
     case closed
     case timeout
-    /// Too many were under way, and this was the oldest.
+    /// The limit of concurrent handshakes was reached, and this was the oldest.
     case limit
     /// None of the protocols that the client offers (ALPN) is supported here.
     case applicationProtocol
-    /// What the client sent is no TLS, or wrong.
+    /// The client sent something other than valid TLS.
     case malformed
-    /// No certificate is for the name that the client asks for, and the listener refuses such clients.
+    /// No certificate matches the SNI name, and the listener rejects unknown names.
     case unknownName
 
     package var name: StaticString {
@@ -38,7 +38,7 @@ package enum HandshakeFailure: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// The reason for an error of the library, which reports it only by the name that BoringSSL gives it.
+    /// Classifies a NIOSSL error, which exposes its cause only through BoringSSL's error name.
     package init(_ error: any Error) {
         guard let error = error as? NIOSSLError, case .handshakeFailed(let failure) = error else {
             self = error is NIOSSLError ? .malformed : .closed

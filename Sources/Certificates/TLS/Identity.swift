@@ -5,15 +5,15 @@ import NIOSSL
 
 /// A certificate with its chain and its key, read from its files.
 package struct Identity: Sendable {
-    /// Where it was read.
+    /// The source files.
     package let files: CertificateFiles
     let chain: [NIOSSLCertificate]
     let key: NIOSSLPrivateKey
-    /// Names that it is for, lower case; wildcards as they are written.
+    /// The lowercase names, including wildcards, that the certificate covers.
     ///
-    /// An ordered certificate may have addresses, too.
+    /// An ACME certificate may also cover IP addresses.
     var names: [String]
-    /// Until when, in seconds since 1970.
+    /// The expiry in Unix seconds.
     package let notAfter: Int
     let keyKind: KeyKinds
 
@@ -30,12 +30,12 @@ package struct Identity: Sendable {
         try self.checkThatKeyBelongs()
     }
 
-    /// A certificate that was not read from a file; nil when it cannot be used.
+    /// Loads an in-memory certificate, or returns nil if it is invalid.
     ///
-    /// `name`: Its name in reports.
+    /// `name` identifies it in reports.
     init?(name: String, chain: [UInt8], key: [UInt8]) { self.init(shownAs: "auto:\(name)", chain: chain, key: key) }
 
-    /// Nil when it cannot be used.
+    /// Loads an inline certificate, or returns nil if it is invalid.
     init?(_ supplied: SuppliedCertificate) {
         self.init(shownAs: supplied.name, chain: supplied.chain, key: supplied.key)
     }
@@ -53,7 +53,7 @@ package struct Identity: Sendable {
         do { try self.checkThatKeyBelongs() } catch { return nil }
     }
 
-    /// Certificates of a PEM file, one at least.
+    /// Reads the certificates of a PEM file, which must contain at least one.
     static func chain(of path: String) throws(TLSFault) -> [NIOSSLCertificate] {
         let content = try FileContent(path: path)
         let chain = (try? NIOSSLCertificate.fromPEMBytes(content.bytes)) ?? []
@@ -65,20 +65,20 @@ package struct Identity: Sendable {
     static func key(of path: String) throws(TLSFault) -> NIOSSLPrivateKey {
         let content = try FileContent(path: path)
         guard let key = try? NIOSSLPrivateKey(bytes: content.bytes, format: .pem) else {
-            throw TLSFault(path, "holds no private key in PEM that can be read; write one without a passphrase")
+            throw TLSFault(path, "contains no readable PEM private key; use one without a passphrase")
         }
         return key
     }
 
     private static func noCertificate(_ path: String) -> TLSFault {
-        TLSFault(path, "holds no certificate in PEM; it must have -----BEGIN CERTIFICATE----- and be whole")
+        TLSFault(path, "contains no PEM certificate; it needs a complete -----BEGIN CERTIFICATE----- block")
     }
 
-    /// Checks that the key belongs to the certificate; the library compares the two when it is to use them together.
+    /// Verifies that the key matches the certificate by building a TLS context from both.
     private func checkThatKeyBelongs() throws(TLSFault) {
         let fault = TLSFault(
             self.files.key,
-            "is not the key of the certificate in \(self.files.certificate); give the key that it was made with"
+            "does not match the certificate in \(self.files.certificate); use that certificate's private key"
         )
         let together = TLSConfiguration.makeServerConfiguration(
             certificateChain: self.chain.map { .certificate($0) },
@@ -87,7 +87,7 @@ package struct Identity: Sendable {
         guard (try? NIOSSLContext(configuration: together)) != nil else { throw fault }
     }
 
-    /// The certificates as the TLS library takes them.
+    /// The chain in NIOSSL's format.
     var sources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
     /// Whether names, certificates and key are the same, whatever files they are in.
@@ -95,9 +95,9 @@ package struct Identity: Sendable {
         self.names == other.names && self.chain == other.chain && self.key == other.key
     }
 
-    /// The fault of a certificate that has expired or is not valid yet; nil within its validity.
+    /// Returns an error if a certificate is expired or not yet valid.
     ///
-    /// Times are in seconds since 1970.
+    /// Times are Unix seconds.
     static func fault(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFault? {
         if now > notAfter { return TLSFault(path, "expired on \(CalendarDay.text(notAfter)); renew it") }
         if now < notBefore {
@@ -110,7 +110,7 @@ package struct Identity: Sendable {
 extension NIOSSLCertificate {
     fileprivate var keyKind: KeyKinds { KeyKinds(publicKey: (try? self.extractPublicKey().toSPKIBytes()) ?? []) }
 
-    /// Subject alternative names that are DNS names, lower case: those alone say which host it is for (RFC 9525).
+    /// The lowercase DNS subject alternative names, which alone identify the host (RFC 9525).
     var alternativeHostNames: [String] {
         self._subjectAlternativeNames().filter { $0.nameType == .dnsName }
             .map { String(decoding: $0.contents, as: UTF8.self).lowercased() }
@@ -121,7 +121,7 @@ extension NIOSSLCertificate {
             .compactMap { ScopedAddress(bytes: Array($0.contents))?.text }
     }
 
-    /// Whether a time, in seconds since 1970, lies within its validity.
+    /// Whether the certificate is valid at `now`, in Unix seconds.
     package func isValid(at now: Int) -> Bool { Int(self.notValidBefore) <= now && now <= Int(self.notValidAfter) }
 
     /// DNS names of the certificate, lower case; its common name where it has none.
@@ -133,23 +133,23 @@ extension NIOSSLCertificate {
 }
 
 extension SuppliedTrust {
-    /// What backends are shown; nil for nothing.
+    /// The client certificate presented to backends, if any.
     var identity: Identity? {
         get throws(TLSFault) {
             guard let certificate = self.certificate else { return nil }
             guard let identity = Identity(certificate) else {
-                throw TLSFault(self.name, "needs a certificate in PEM, and the key that belongs to it; correct it")
+                throw TLSFault(self.name, "needs a PEM certificate and its matching key; correct it")
             }
             return identity
         }
     }
 
-    /// The certificates of its authorities; nil where it has none.
+    /// The trusted CA certificates, if any.
     var anchors: [NIOSSLCertificate]? {
         get throws(TLSFault) {
             guard let text = self.authorities else { return nil }
             guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
-                throw TLSFault(self.name, "has no certificate of an authority in PEM; correct it")
+                throw TLSFault(self.name, "contains no PEM CA certificate; correct it")
             }
             return all
         }

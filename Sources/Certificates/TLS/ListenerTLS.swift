@@ -4,38 +4,42 @@ package import NIOConcurrencyHelpers
 import NIOCore
 package import NIOSSL
 
-/// The TLS settings of a listener: what new connections use, replaced whole when files change.
+/// A listener's TLS state for new connections, replaced atomically when its files change.
 package final class ListenerTLS: Sendable, ExpiringFiles {
     package let configured: Listener.TLS
     package let watch: NIOLockedValueBox<FileWatch>
     private let present: NIOLockedValueBox<Snapshot>
-    /// The ordered certificates, and the proofs that authorities look for.
+    /// The ACME certificates and challenge responses.
     package let issued: IssuedCertificates
     private let told: NIOLockedValueBox<ToldReasons>
 
-    /// What was read from one version of the files.
+    /// The TLS state loaded from one version of the files.
     package struct Snapshot: Sendable {
         let identities: [Identity]
-        /// What each supplied certificate was read as, by name: a change of one among thousands reads that one.
+        /// The parsed inline certificates by name, so that changing one among thousands parses only that one.
         var supplied: [String: (source: SuppliedCertificate, identity: Identity)] = [:]
         let authorities: [NIOSSLCertificate]
-        /// The same where the TLS library cannot verify clients by them; else nil.
+        /// Trust anchors for custom verification.
+        ///
+        /// Set only if NIOSSL cannot verify against these CAs itself.
         let anchors: TrustAnchors?
-        /// The same for clients of HTTP/3, whom it never sees; nil where there are none, or no certificate is asked for.
+        /// Trust anchors for HTTP/3 clients, which bypass NIOSSL; nil without HTTP/3 or client certificates.
         let quicAnchors: TrustAnchors?
-        /// Which certificates these have revoked; nil where that is not asked.
+        /// The CRLs of the client CAs, if configured.
         var revocations: RevocationLists?
         package let context: NIOSSLContext
-        /// The names of all certificates where clients that ask for others are refused; else nil.
+        /// The names of all certificates.
+        ///
+        /// Set only if unknown SNI names are rejected.
         let known: ServerNames?
         /// Chooses among the certificates by the client's ClientHello; nil where there is only one.
         package let choice: CertificateChoice?
-        /// By index, the TLS contexts for certificates to which others are preferred; see ``CertificateChoice/alternatives``.
+        /// The TLS contexts of ``CertificateChoice/alternatives``, by certificate index.
         package let others: [Int: NIOSSLContext]
-        /// How often ordered certificates had changed; see ``IssuedCertificates/changes``.
+        /// The ``IssuedCertificates/generation`` that this snapshot was built from.
         var changes: Int
 
-        /// Whether a client that asks for a name, or for none, is refused since no certificate is for that.
+        /// Whether a client with this SNI name, or without one, is rejected because no certificate matches.
         package func refuses(_ name: String?) -> Bool {
             guard let known = self.known else { return false }
             return name.map { known.index(for: $0) == nil } ?? !known.hasAddress
@@ -57,12 +61,12 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         }
     }
 
-    /// Reads the files; blocks.
+    /// Loads the files, blocking.
     ///
-    /// `issued`: The ordered certificates. `previous`: The listener's settings before a reload: where none of them changed,
-    /// sessions of clients stay valid.
+    /// `issued` holds the ACME certificates. If `previous`, the state before a reload, has the same settings, clients
+    /// can still resume their TLS sessions.
     ///
-    /// - Throws: ``TLSFault`` for a file that cannot be used.
+    /// - Throws: ``TLSFault`` for an unusable file.
     package init(
         _ configured: Listener.TLS,
         issued: IssuedCertificates = IssuedCertificates(),
@@ -71,19 +75,19 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.configured = configured
         self.issued = issued
         self.watch = NIOLockedValueBox(FileWatch(configured.files))
-        // A reload tells what is wrong with the files by itself.
+        // Keep the throttle, since a reload reports file problems itself.
         self.told = previous?.told ?? NIOLockedValueBox(ToldReasons(interval: 3_600))
         let before = previous?.snapshot
         let isSame = previous?.configured == configured
         self.present = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
     }
 
-    /// Whether other certificates have been ordered since it was loaded.
+    /// Whether the ACME certificates have changed since the snapshot was loaded.
     package var isBehind: Bool {
         !self.configured.automatic.isEmpty && self.present.withLockedValue { $0.changes } != self.issued.changes
     }
 
-    /// Ignores the present change of ordered certificates, and goes on with those in use.
+    /// Ignores the latest change of ACME certificates and keeps those in use.
     package func passOver() {
         let changes = self.issued.changes
         self.present.withLockedValue { $0.changes = changes }
@@ -92,7 +96,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// The settings for new connections; its contexts keep their sessions, so that clients may resume.
     package var snapshot: Snapshot { self.present.withLockedValue { $0 } }
 
-    /// Which authorities' certificates clients have to show; nil where none is asked for.
+    /// The client certificate requirements, or nil without mutual TLS.
     package var clientTrust: ClientTrust? {
         self.configured.clientCertificates.map { clients in
             let present = self.present.withLockedValue { $0 }
@@ -105,16 +109,16 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         }
     }
 
-    /// Whether a client's certificate, whose signatures the TLS library has verified, is good at a time in seconds since 1970.
+    /// Whether a signature-verified client certificate is unexpired and unrevoked at `now`, in Unix seconds.
     ///
-    /// The library does not look at the time of one that a session resumes with, and never at lists of revoked ones.
+    /// NIOSSL does not check expiry on session resumption, and never checks CRLs.
     package func accepts(_ certificate: NIOSSLCertificate, at now: Int) -> Bool {
         guard certificate.isValid(at: now) else { return false }
         guard let revocations = self.present.withLockedValue({ $0.revocations }) else { return true }
         return revocations.permit((try? certificate.toDERBytes()) ?? [], now: now)
     }
 
-    /// The first certificate of a chain in DER that a client of HTTP/3 has shown; nil unless it is good at a time in seconds since 1970.
+    /// Verifies an HTTP/3 client's DER chain at `now`, in Unix seconds, and returns the leaf if it is valid.
     package func verified(_ chain: [[UInt8]], at now: Int) -> NIOSSLCertificate? {
         guard self.snapshot.quicAnchors?.verify(chain, for: .client) == true,
             let leaf = chain.first.flatMap({ try? NIOSSLCertificate(bytes: $0, format: .der) })
@@ -129,16 +133,16 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         return (subject, Array(field.utf8))
     }
 
-    /// Why clients are turned away whatever their certificates are: each reason when it arises, and every hour after that.
+    /// Returns the CRL problems that cause all of a CA's clients to be rejected, each at most hourly.
     ///
-    /// `now`: Seconds since 1970.
+    /// `now` is in Unix seconds.
     package func untoldRefusals(at now: Int) -> [String] {
         guard let path = self.configured.clientCertificates?.revocations else { return [] }
         let reasons = self.present.withLockedValue { $0.revocations }?.refusals(at: now) ?? []
         return self.told.withLockedValue { $0.untold(reasons.map { "\(path): \($0)" }, at: now) }
     }
 
-    /// Ordered certificates are not among them, since these are renewed without anybody's help.
+    /// Returns expiry warnings, except for ACME certificates, which renew automatically.
     package func expiryNotices(at now: Int) -> [String] {
         let present = self.present.withLockedValue { $0 }
         var notices = present.identities.prefix(self.configured.certificates.count)
@@ -149,18 +153,18 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         return notices + lists.compactMap { $0.notice(clients.revocations ?? "", at: now) }
     }
 
-    /// Until when authorities' lists of revoked certificates are good, in seconds since 1970, by the authorities' names.
+    /// The expiry of each CA's CRLs in Unix seconds, by CA name.
     package var listEnds: [String: Int] {
         let authorities = self.present.withLockedValue { $0.revocations }?.authorities ?? []
         let ends = authorities.compactMap { authority in authority.end.map { (authority.name, $0) } }
-        // One without an end is good for ever.
+        // A CRL without an expiry is always valid.
         return Dictionary(ends.filter { $0.1 < .max }, uniquingKeysWith: min)
     }
 
     /// Certificates in use, in the configuration's order.
     package var identities: [Identity] { self.present.withLockedValue { $0.identities } }
 
-    /// The certificate that every client is shown; nil where that depends on the name that it asks for.
+    /// The listener's only certificate, or nil if SNI selects among several.
     package var onlyCertificate: NIOSSLCertificate? {
         let identities = self.identities
         return identities.count == 1 ? identities[0].chain.first : nil
@@ -175,7 +179,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         self.present.withLockedValue { $0 = new }
     }
 
-    /// Names that certificates have to be ordered for: those that no file and no supplied certificate is for.
+    /// The names that need an ACME certificate because no file or inline certificate covers them.
     package var automaticNames: [String] {
         Self.automaticNames(self.configured, beside: self.identities.prefix(self.configured.certificates.count))
     }
@@ -186,13 +190,15 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         let covered = ServerNames(names)
         return configured.automatic.filter { together in
             CertificateJob.names(of: together).contains { name in
-                // A name with a wildcard is compared as a whole, since it is no host.
+                // A wildcard is not a host name, so compare it literally.
                 covered.index(for: name) == nil && !names.contains { $0.contains(name) }
             }
         }
     }
 
-    /// `isReusable`: Whether `previous` was made by the same settings.
+    /// Builds a snapshot.
+    ///
+    /// `isReusable` says whether `previous` has the same settings.
     private static func load(
         _ configured: Listener.TLS,
         _ issued: IssuedCertificates,
@@ -217,7 +223,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
                 named.append(identity)
             }
         }
-        // The first one is shown for all other names. Objects outside of the file may bring the first name later.
+        // The first certificate is the default. External sources may not have supplied any name yet.
         if identities.isEmpty { identities += [issued.nameless].compactMap(\.self) }
         identities += named
         let authorities = try configured.clientCertificates.map { try Identity.chain(of: $0.authorities) } ?? []
@@ -266,7 +272,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         tls.minimumTLSVersion = configured.minimum.version
         tls.cipherSuites = configured.ciphers.joined(separator: ":")
         tls.curves = TLSSettings.curves
-        // The preferred one first.
+        // In order of preference.
         let protocols = configured.offersHTTP2 ? ["h2", "http/1.1"] : ["http/1.1"]
         tls.applicationProtocols = configured.carriesStreams ? configured.protocols : protocols
         if let clients = configured.clientCertificates {
@@ -298,14 +304,14 @@ extension Listener.TLS {
     }
 }
 
-/// Settings that all TLS of the node has in common.
+/// Settings shared by all TLS contexts.
 enum TLSSettings {
     /// Mozilla's intermediate settings, in their order.
     static let curves: [NIOTLSCurve] = [.x25519_MLKEM768, .x25519, .secp256r1, .secp384r1]
 }
 
 extension TLSMinimum {
-    /// The same version as the TLS library names it.
+    /// The corresponding NIOSSL version.
     var version: TLSVersion {
         switch self {
         case .version12: .tlsv12
@@ -315,22 +321,22 @@ extension TLSMinimum {
 }
 
 extension TrustAnchors {
-    /// Nil where the TLS library itself can verify by these authorities, unless they are needed anyway.
+    /// Returns nil if NIOSSL can verify against these CAs itself, unless `isNeeded`.
     convenience init?(_ authorities: [NIOSSLCertificate], isNeeded: Bool = false, depth: Int?) {
         self.init(authorities.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded, depth: depth)
     }
 
-    /// Whether the first certificate of a chain is good now.
+    /// Whether the chain's leaf certificate is currently valid and trusted.
     func verify(_ chain: [NIOSSLCertificate], for purpose: Purpose) -> Bool {
         let certificates = chain.compactMap { try? $0.toDERBytes() }
         return certificates.count == chain.count && self.verify(certificates, for: purpose)
     }
 }
 
-/// Which certificates a listener's clients have to show.
+/// A listener's requirements for client certificates.
 package struct ClientTrust: Sendable, Equatable {
     let authorities: [NIOSSLCertificate]
-    /// Tells apart which certificates they have revoked; empty where that is not asked.
+    /// A digest of the revoked certificates; empty without CRLs.
     let revoked: [UInt8]
     let areRequired: Bool
     var depth: Int?

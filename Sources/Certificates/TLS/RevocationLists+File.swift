@@ -2,14 +2,14 @@ import ApusConfiguration
 import Cryptography
 import NIOSSL
 
-/// Lists of revoked certificates as files.
+/// Loads and validates CRL files.
 extension RevocationLists {
-    /// Bytes at most: lists of a million certificates take some 64 MB in PEM.
+    /// The size limit in bytes.
+    ///
+    /// CRLs with a million entries take about 64 MB in PEM.
     private static let sizeMax = 64 << 20
 
-    /// Reads what a listener's configuration names; nil where it names no lists.
-    ///
-    /// Blocks.
+    /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
     init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFault) {
         guard let path = clients.revocations else { return nil }
         try self.init(path: path, authorities, of: clients.authorities)
@@ -22,26 +22,27 @@ extension RevocationLists {
         } catch {
             switch error {
             case .noList:
-                throw TLSFault(path, "holds no list of revoked certificates; write it in PEM (X509 CRL) or in DER")
+                throw TLSFault(path, "contains no CRL; use PEM (X509 CRL) or DER format")
             case .stranger(let issuer):
-                let remedy = "add the certificate of that authority there"
-                throw TLSFault(path, "no authority in \(file) has signed the list of \(issuer); \(remedy)")
+                let remedy = "add that CA's certificate to the file"
+                throw TLSFault(path, "no CA in \(file) signed the CRL of \(issuer); \(remedy)")
             }
         }
     }
 
-    /// What is wrong with a file, beyond what keeps it from being read: lists that do not tell all that their authority has
-    /// revoked, and authorities that it has no good list of.
+    /// Reports partial CRLs and CAs without a valid CRL.
+    ///
+    /// Throws if the file cannot be loaded.
     static func problems(of path: String, authorities file: String, now: Int, isStrict: Bool) throws(TLSFault)
         -> [FileProblem]
     {
-        // What is wrong with the authorities is reported when their own file is checked.
+        // Errors in the CA file are reported when that file is checked.
         guard let authorities = try? Identity.chain(of: file) else { return [] }
         let lists = try Self(path: path, authorities, of: file)
         return lists.authorities.flatMap { authority in
             let limits = authority.limits.map { limit in
                 FileProblem(
-                    "\(path): a list of \(authority.name) \(limit.text), so it does not stand for the full list",
+                    "\(path): a CRL of \(authority.name) \(limit.text), so it is not a full CRL",
                     isWarning: true
                 )
             }
@@ -52,41 +53,41 @@ extension RevocationLists {
         }
     }
 
-    /// Why clients are turned away whatever their certificates are, at a time in seconds since 1970.
+    /// Returns the reasons why all clients of some CA are rejected at `now`, in Unix seconds.
     func refusals(at now: Int) -> [String] {
         self.authorities.filter { !$0.isUnasked }.compactMap { $0.refusal(at: now) }
     }
 }
 
 extension RevocationLists.Authority {
-    /// Why all its clients are turned away; nil when they are not.
+    /// Returns why all clients of this CA are rejected, or nil if they are not.
     fileprivate func refusal(at now: Int) -> String? {
         guard self.end ?? 0 < now else { return nil }
         if self.isUnasked {
             return
-                "there is no list of \(self.name), so nobody knows which authorities it has revoked; add its latest list"
+                "there is no CRL of \(self.name), so revoked intermediate CAs go undetected; add its latest CRL"
         }
         let fault =
             if let end = self.end {
-                "the list of \(self.name) was good until \(CalendarDay.text(end))"
+                "the CRL of \(self.name) expired on \(CalendarDay.text(end))"
             } else {
-                "there is no \(self.limits.isEmpty ? "" : "full ")list of \(self.name)"
+                "there is no \(self.limits.isEmpty ? "" : "full ")CRL of \(self.name)"
             }
-        return "\(fault), so its clients are turned away; add its latest list"
+        return "\(fault), so its clients are rejected; add its latest CRL"
     }
 }
 
 extension RevocationLists.Limit {
-    /// What such a list does.
+    /// Describes how the CRL's scope is limited.
     fileprivate var text: String {
         switch self {
-        case .changes: "has only what has changed since an earlier one (delta)"
-        case .authorities: "tells of authorities' certificates only"
-        case .clients: "tells of no authority's certificate"
-        case .attributes: "tells of attribute certificates only"
-        case .reasons: "tells only of certificates that were revoked for certain reasons"
-        case .points: "tells only of certificates that name its distribution point"
-        case .unknown(let identifier): "has a critical extension that is not understood (\(identifier))"
+        case .changes: "lists only changes since an earlier one (delta)"
+        case .authorities: "covers only CA certificates"
+        case .clients: "covers only end-entity certificates"
+        case .attributes: "covers only attribute certificates"
+        case .reasons: "covers only some revocation reasons"
+        case .points: "covers only certificates that name its distribution point"
+        case .unknown(let identifier): "has an unsupported critical extension (\(identifier))"
         }
     }
 }

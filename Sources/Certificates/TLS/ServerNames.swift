@@ -1,15 +1,16 @@
 import Base
 
-/// Finds the certificate for the name that a client asks for (SNI): by the name itself, then by a wildcard for its first label.
+/// Looks up a certificate by SNI name: first an exact match, then a wildcard match.
 struct ServerNames: Sendable, Equatable {
     private var exact: [String: Int] = [:]
     /// Indices by what follows `*.` in a wildcard.
     private var wildcards: [String: Int] = [:]
-    /// The first certificate that is for an address: clients that connect to one ask for no name.
+    /// The first certificate for an IP address, used for clients that send no SNI.
     private var unnamed: Int?
 
-    /// `names`: The names of each certificate, lower case, in the order of preference: of two with the same name the first is
-    /// used.
+    /// Takes each certificate's lowercase names.
+    ///
+    /// If two certificates share a name, the first wins.
     init(_ names: [[String]]) {
         for (index, names) in names.enumerated() {
             for name in names {
@@ -26,12 +27,12 @@ struct ServerNames: Sendable, Equatable {
 
     var hasAddress: Bool { self.unnamed != nil }
 
-    /// The index of the certificate for a client that asks for this name, or for none.
+    /// Returns the certificate index for an optional SNI name, falling back to the first certificate.
     func place(for name: String?) -> Int { (name.map { self.index(for: $0) } ?? self.unnamed) ?? 0 }
 
-    /// The index of the certificate for a name; nil when none is for it.
+    /// Returns the index of the certificate that covers `name`, if any.
     ///
-    /// RFC 9525 section 6.3: a wildcard stands for one whole label, the first.
+    /// A wildcard matches exactly the first label (RFC 9525 section 6.3).
     func index(for name: String) -> Int? {
         var name = name.lowercased()
         if name.hasSuffix(".") { name.removeLast() }

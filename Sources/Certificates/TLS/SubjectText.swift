@@ -1,11 +1,11 @@
 import Cryptography
 
-/// A certificate's subject as OpenSSL and Envoy write it by RFC 2253: the most specific part first.
+/// Formats a certificate's subject per RFC 2253, most specific part first, as OpenSSL and Envoy do.
 package enum SubjectText {
-    /// The most bytes of a subject that are written; a longer one is cut.
+    /// Subjects are truncated to this many bytes.
     private static let sizeMax = 4_096
 
-    /// The subject of a certificate; empty for what is no certificate.
+    /// Returns the subject of a DER certificate, or an empty string if it is malformed.
     package static func text(der: [UInt8]) -> String {
         guard let certificate = DERReader(der[...]).next(tag: 0x30), let fields = DERReader(certificate).next(tag: 0x30)
         else { return "" }
@@ -46,7 +46,7 @@ package enum SubjectText {
         return "\(name)=\(self.escaped(text))"
     }
 
-    /// The text of a value by its ASN.1 type; nil for one that is no text.
+    /// Decodes an ASN.1 string; returns nil for other types.
     private static func string(_ value: ArraySlice<UInt8>, tag: UInt8) -> String? {
         func wide(_ size: Int) -> String? {
             guard value.count.isMultiple(of: size) else { return nil }
@@ -67,7 +67,7 @@ package enum SubjectText {
         }
     }
 
-    /// RFC 2253 section 2.4, with all that is not visible ASCII as hexadecimal numbers of its bytes.
+    /// Escapes a value per RFC 2253 section 2.4, with bytes outside printable ASCII in hexadecimal.
     static func escaped(_ text: String) -> String {
         var escaped = ""
         let bytes = Array(text.utf8)

@@ -3,19 +3,18 @@ import Glibc
 /// Why a file cannot be used for TLS, and what to do about it.
 package struct TLSFault: Error, Sendable, Equatable, CustomStringConvertible {
     let file: String
-    /// What is wrong with it, without its name; one line.
+    /// A one-line message without the file name.
     let text: String
 
-    /// Something that is wrong with a file.
     package init(_ file: String, _ text: String) {
         self.file = file
         self.text = text
     }
 
-    /// The file, and what is wrong with it.
+    /// The file name followed by the message.
     package var description: String { "\(self.file): \(self.text)" }
 
-    /// The system does not let it be read.
+    /// Returns the error, with a remedy, for a failed read with this errno.
     static func unreadable(_ file: String, _ code: CInt) -> TLSFault {
         let remedy =
             switch code {
@@ -28,9 +27,9 @@ package struct TLSFault: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// A day of the calendar in UTC, for messages.
+/// Formats dates in UTC for messages.
 enum CalendarDay {
-    /// `2026-11-26 00:12 UTC`.
+    /// Formats Unix seconds like `2026-11-26 00:12 UTC`.
     static func text(_ seconds: Int) -> String {
         var seconds = time_t(seconds)
         var parts = tm()

@@ -6,14 +6,14 @@ import NIOSSL
 
 /// Checks the files that a configuration names for TLS.
 package enum TLSFileCheck {
-    /// What is wrong with a file; empty when it can be used.
+    /// Validates a TLS file.
     ///
     /// - Parameters:
-    ///   - file: The file and its use.
-    ///   - now: Seconds since 1970.
-    ///   - isStrict: Whether a certificate that has expired or is not valid yet is an error. It is when a configuration is only
-    ///     checked; it is not when a node starts, which has others to serve.
-    /// - Returns: Each problem with its remedy.
+    ///   - file: The file and its purpose.
+    ///   - now: Unix seconds.
+    ///   - isStrict: Whether an expired or not yet valid certificate is an error, as in a configuration check; a
+    ///     starting node only warns, since it has other certificates to serve.
+    /// - Returns: The problems, each with its remedy.
     package static func problems(of file: ConfiguredFile, now: Int, isStrict: Bool) -> [FileProblem] {
         do throws(TLSFault) {
             switch file {
@@ -33,14 +33,14 @@ package enum TLSFileCheck {
                 .passwordHash, .folder, .map:
                 return []
             case .key(let path, let certificate):
-                // The faults of the certificate itself are reported when its own file is checked.
+                // Errors in the certificate are reported when its file is checked.
                 guard (try? Identity.chain(of: certificate)) != nil else {
                     _ = try Identity.key(of: path)
                     return []
                 }
                 _ = try Identity(CertificateFiles(certificate: certificate, key: path))
                 return FileStamp(path: path)?.isReadableByAll == true
-                    ? [FileProblem("\(path): everybody may read this private key; chmod o-r it", isWarning: true)]
+                    ? [FileProblem("\(path): private key is world-readable; run chmod o-r on it", isWarning: true)]
                     : []
             }
         } catch {
@@ -48,7 +48,7 @@ package enum TLSFileCheck {
         }
     }
 
-    /// What is wrong with the times of all certificates in a file, and with their order.
+    /// Checks the validity period of each certificate in a file.
     private static func faults(of path: String, now: Int, isStrict: Bool) throws(TLSFault) -> [FileProblem] {
         let chain = try Identity.chain(of: path)
         var problems: [FileProblem] = []
@@ -59,7 +59,7 @@ package enum TLSFileCheck {
         return problems
     }
 
-    /// What is wrong with the order of a certificate and those that lead to its authority.
+    /// Checks that a chain starts with the leaf and that each certificate is followed by its issuer.
     private static func orderFaults(of path: String, isStrict: Bool) throws(TLSFault) -> [FileProblem] {
         let chain = try Identity.chain(of: path)
         let issuers = chain.map(\.issuerName)
@@ -68,26 +68,26 @@ package enum TLSFileCheck {
             !chain.contains { $0 != one && $0.issuerName == one.subjectName }
         }
         if let leaf, leaf != 0, issuers[leaf] != chain[leaf].subjectName {
-            let text = "the certificates' order is wrong: number \(leaf + 1) (\(chain[leaf].title)) must be the first"
+            let text = "wrong chain order: certificate \(leaf + 1) (\(chain[leaf].title)) must be the first"
             return [
-                FileProblem("\(path): \(text), and those that lead to its authority follow", isWarning: !isStrict)
+                FileProblem("\(path): \(text), followed by its intermediates", isWarning: !isStrict)
             ]
         }
         for index in chain.indices.dropFirst() where issuers[index - 1] != chain[index].subjectName {
-            let text = "certificate \(index + 1) (\(chain[index].title)) has not issued the one before it"
-            return [FileProblem("\(path): \(text); each must be followed by its issuer's", isWarning: true)]
+            let text = "certificate \(index + 1) (\(chain[index].title)) did not issue the one before it"
+            return [FileProblem("\(path): \(text); each must be followed by its issuer", isWarning: true)]
         }
         return []
     }
 
-    /// The same for the present time.
+    /// Validates a TLS file at the current time.
     package static func problems(of file: ConfiguredFile, isStrict: Bool) -> [FileProblem] {
         self.problems(of: file, now: Int(time(nil)), isStrict: isStrict)
     }
 }
 
 extension NIOSSLCertificate {
-    /// What is wrong with the time at which it is used; nil within its validity.
+    /// Returns an error if the certificate is expired or not yet valid.
     fileprivate func ageFault(_ path: String, at now: Int) -> TLSFault? {
         Identity.fault(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
     }
@@ -96,11 +96,11 @@ extension NIOSSLCertificate {
 extension TLSFileCheck {
     private static func problems(of supplied: SuppliedCertificate, now: Int) -> [FileProblem] {
         guard let identity = Identity(supplied), let leaf = identity.chain.first else {
-            return [FileProblem("is not used: it needs a certificate in PEM, and the key that belongs to it")]
+            return [FileProblem("is not used: it needs a PEM certificate and its matching key")]
         }
         let names = ServerNames([identity.names])
         var texts = supplied.hosts.filter { !identity.names.contains($0) && names.index(for: $0) == nil }
-            .map { "is not for \($0), so that browsers refuse it there" }
+            .map { "does not cover \($0), so browsers will reject it" }
         if !leaf.isValid(at: now) { texts.append("has expired or is not valid yet; renew it") }
         return texts.map { FileProblem($0, isWarning: true) }
     }

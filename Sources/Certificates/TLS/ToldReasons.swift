@@ -1,14 +1,13 @@
-/// What the log has been told: each reason is told when it arises, and again as long as it lasts.
+/// Throttles log messages about ongoing problems: each is logged when it appears and then once per interval.
 package struct ToldReasons: Sendable {
-    /// Seconds until the same is told again.
+    /// Seconds between repetitions of a message.
     private let interval: Int
-    /// When each was told last, in seconds since 1970.
+    /// When each reason was last logged, in Unix seconds.
     private var times: [String: Int] = [:]
 
-    /// Nothing has been told; `interval`: Seconds until the same is told again.
     package init(interval: Int) { self.interval = interval }
 
-    /// The reasons among all present ones that are to be told at a time in seconds since 1970.
+    /// Returns those of the current reasons that should be logged at `now`, in Unix seconds.
     package mutating func untold(_ reasons: [String], at now: Int) -> [String] {
         let before = self.times
         let untold = reasons.filter { reason in

@@ -1,7 +1,7 @@
 import Base
 package import NIOConcurrencyHelpers
 
-/// An object that is made from files, and updated when they change.
+/// An object that is loaded from files and reloaded when they change.
 package protocol WatchedFiles: Sendable {
     /// The files, and their state when they were last read.
     var watch: NIOLockedValueBox<FileWatch> { get }
@@ -10,9 +10,9 @@ package protocol WatchedFiles: Sendable {
     func load() throws
 }
 
-/// Files with certificates, or with lists of these, which expire.
+/// Watched files that contain certificates or CRLs, which expire.
 package protocol ExpiringFiles: WatchedFiles {
-    /// What of them expires soon, each with its remedy, at a time in seconds since 1970.
+    /// Returns warnings, with remedies, for anything close to expiry at `now`, in Unix seconds.
     func expiryNotices(at now: Int) -> [String]
 }
 
@@ -21,7 +21,7 @@ package struct FileWatch: Sendable {
     fileprivate var stamps: [String: FileStamp?]
     /// Whether the last check found a change that could not be used, and that was not reported so far.
     fileprivate var untold = false
-    /// Whether what is in use is older than the files.
+    /// Whether the loaded state is older than the files.
     fileprivate var isStale = false
 
     package init(_ files: [String]) {
@@ -45,18 +45,19 @@ package struct FileWatch: Sendable {
 /// The result of checking the files.
 package enum FileChange: Equatable {
     case none
-    /// They were read again and are in use.
+    /// The files were reloaded.
     case taken
-    /// They are bad, and what was read before stays in use; reported once for each change.
+    /// The files are invalid and the previous state stays in use.
+    ///
+    /// Reported once per change.
     case refused(String)
 }
 
 extension WatchedFiles {
-    /// Checks the files, and reads them when they have changed.
+    /// Reloads the files if they have changed; blocks.
     ///
-    /// Blocks. A certificate and its key are seldom replaced in one instant, so a change that cannot be used is reported only
-    /// when it is still there at the next check. Until the files can be used every check reads them: what kept them from being
-    /// read may end without a change of theirs.
+    /// A certificate and its key are rarely replaced atomically, so an error is reported only if it persists until the
+    /// next check. Every check retries after an error, since its cause may go away without the files changing.
     package func refresh() -> FileChange {
         let (isChanged, isStale) = self.watch.withLockedValue { watch in (watch.look(), watch.isStale) }
         guard isChanged || isStale else { return .none }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Certificates
 
-/// Whatever an authority answers, each attempt ends, without haste, and a later one leads to a certificate.
+/// For any ACME response, an attempt terminates without flooding the server, and a later one gets a certificate.
 @Suite struct AuthorityAnswerTests {
-    /// What an authority says to all requests whose path begins in this way.
+    /// A fixed response for all requests with this path prefix.
     struct Saying: Sendable, CustomTestStringConvertible {
         var path: String
         var status = 200
@@ -21,13 +21,13 @@ import Testing
     private struct Attempt {
         var end: OrderMachine.Step
         var order: String?
-        /// The most requests between two pauses.
+        /// The most requests sent without a delay.
         var haste = 0
         var requests = 0
     }
 
     private static let start = "https://ca.test"
-    /// Shorter than the product's, since what repeats itself needs no longer.
+    /// Shorter than in production, which is enough to detect a loop.
     private static let patience = Duration.seconds(20)
 
     private let key: SigningKey
@@ -92,7 +92,7 @@ import Testing
         if case .failed(let failure)? = attempt?.end { failure.text } else { "" }
     }
 
-    /// An object of JSON, with one field left out or null.
+    /// Returns variants of a JSON object, each with one member missing or null.
     private static func texts(_ fields: [(String, String)]) -> [String] {
         func text(_ fields: [(String, String)]) -> String {
             "{" + fields.map { "\"\($0.0)\":\($0.1)" }.joined(separator: ",") + "}"
@@ -141,7 +141,7 @@ import Testing
         let end = attempt(order: nil).end
         if saying.text.contains("deactivated") || saying.text.contains("revoked") {
             guard case .failed(let failure) = end else { return #expect(Bool(false), "\(end)") }
-            #expect(failure.text.hasPrefix("the authority has closed the account"))
+            #expect(failure.text.hasPrefix("ACME account is "))
         } else {
             #expect(end == .issued(ScriptedAuthority.certificate(0)))
         }
@@ -195,7 +195,7 @@ import Testing
         #expect(authority.offences == [])
     }
 
-    // MARK: Proxies in between
+    // MARK: Intermediate proxies
 
     private static let paths = [
         "dir", "nonce", "new-order", "order/0", "authorization/0", "challenge/0", "finalize/0", "certificate/0",
@@ -207,7 +207,7 @@ import Testing
 
     @Test(arguments: pages) mutating func a_page_of_a_proxy_stops_only_while_it_is_shown(saying: Saying) {
         authority.habits = [(saying.path, saying.answer)]
-        // What comes from a nonce's URL counts by its header.
+        // Only the header of a nonce response matters.
         authority.givesNonces = saying.path != "nonce"
         let first = attempt(order: nil)
         #expect(first.haste <= 10)
@@ -222,7 +222,7 @@ import Testing
         #expect(reason(attempt(order: nil)) == "status 403, Blocked by policy")
     }
 
-    // MARK: What goes wrong for good
+    // MARK: Permanent failures
 
     @Test mutating func an_order_that_is_over_fails_with_what_the_authority_says() {
         let over =
@@ -230,13 +230,13 @@ import Testing
             + #""authorizations":["\#(Self.start)/authorization/0"]}"#
         authority.habits = [("order/0", Saying(path: "order/0", text: over).answer)]
         let attempt = attempt(order: nil)
-        #expect(reason(attempt).hasPrefix("the order is over") && reason(attempt).hasSuffix("2026-12-24T00:00:00Z"))
+        #expect(reason(attempt).hasPrefix("order is invalid") && reason(attempt).hasSuffix("2026-12-24T00:00:00Z"))
         #expect(attempt.order == nil)
     }
 
     @Test mutating func a_missing_nonce_is_told() {
         authority.givesNonces = false
-        #expect(reason(attempt(order: nil)) == "the authority gives no nonce")
+        #expect(reason(attempt(order: nil)) == "ACME server sent no nonce")
         #expect(authority.log.filter { $0 == "nonce" }.count == OrderMachine.triesMax)
     }
 
@@ -251,7 +251,7 @@ import Testing
         )
         #expect(attempt(order: nil).end == .failed(closed))
         authority.habits[1].answer = Saying(path: "account/7", text: #"{"status":"deactivated"}"#).answer
-        #expect(reason(attempt(order: nil)) == "the authority has closed the account: it is deactivated")
+        #expect(reason(attempt(order: nil)) == "ACME account is deactivated")
     }
 
     @Test func all_parts_of_a_problem_are_told_in_one_line() {

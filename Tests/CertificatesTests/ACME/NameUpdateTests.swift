@@ -12,7 +12,7 @@ import Testing
             .map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
-    /// What dnspython makes of the same.
+    /// The expected bytes were generated with dnspython.
     @Test func messages_are_those_of_another_program() throws {
         let head = "123428000001000000010001076578616d706c6503636f6d0000060001"
         let record = "0f5f61636d652d6368616c6c656e676503777777c00c0010"
@@ -30,7 +30,7 @@ import Testing
         #expect(update.zones.dropFirst() == ["a.b.example.com", "b.example.com", "example.com"])
     }
 
-    /// A zone for one name alone is how it is delegated by NS records.
+    /// This happens when the challenge name is delegated with NS records.
     @Test func a_name_can_be_a_zone_of_its_own() throws {
         let key = try #require(NameUpdate.Key(name: "k", text: Array("MDEy".utf8)))
         let update = NameUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
@@ -40,7 +40,7 @@ import Testing
         #expect(message[record..<record + 4] == [0xC0, 12, 0, 16])
     }
 
-    /// What dnspython makes of refusals by these errors.
+    /// The error responses are those that dnspython generates.
     @Test(arguments: [16, 17, 18]) func a_wrong_key_is_no_wrong_zone(error: UInt8) {
         let name: [UInt8] = [1, 0x61, 4, 0x74, 0x65, 0x73, 0x74, 0]
         let head: [UInt8] = [0x12, 0x34, 0xA8, 9, 0, 1, 0, 0, 0, 0, 0, 1]
@@ -66,7 +66,7 @@ import Testing
         }
         #expect(await place([:]) == "_acme-challenge.a.test")
         #expect(await place(["_acme-challenge.a.test": "x.b.test", "x.b.test": "y.c.test"]) == "y.c.test")
-        // One that leads to itself.
+        // A CNAME loop.
         #expect(await place(["_acme-challenge.a.test": "_acme-challenge.a.test"]) == "_acme-challenge.a.test")
     }
 

@@ -12,9 +12,9 @@ import Testing
         authority = ScriptedAuthority(key: key)
     }
 
-    /// Passes requests and answers between a machine and the authority until the machine ends; returns the pauses too.
+    /// Runs a state machine against the mock server and returns its final step and its delays.
     ///
-    /// `hidden`: The ways in which the authority does not find a proof.
+    /// `hidden` lists the challenge types whose validation fails.
     private mutating func run(_ machine: inout OrderMachine, hiding hidden: [OrderMachine.Challenge] = []) -> (
         OrderMachine.Step, [Duration]
     ) {
@@ -74,7 +74,7 @@ import Testing
         var second = machine(order: first.order, account: first.account.url)
         #expect(run(&second).0 == .issued(ScriptedAuthority.certificate(0)))
         #expect(authority.orders.count == 1)
-        // And once more when it is done.
+        // Resume once more after the order is complete.
         var third = machine(order: first.order, account: first.account.url)
         #expect(run(&third).0 == .issued(ScriptedAuthority.certificate(0)))
         #expect(authority.orders.count == 1)
@@ -126,11 +126,11 @@ import Testing
             case .wait:
                 waits += 1
                 step = machine.resume()
-            case .send: step = machine.unanswered("no connection in time")
+            case .send: step = machine.unanswered("connect timeout")
             default: break loop
             }
         }
-        #expect(step == .failed(.init(text: "no connection in time", isTemporary: true)))
+        #expect(step == .failed(.init(text: "connect timeout", isTemporary: true)))
         #expect(waits == 3)
         #expect(machine.order == "https://ca.test/order/0")
     }
@@ -177,7 +177,7 @@ import Testing
         #expect(machine.goal?.challenge == .http && authority.orders.count == 1)
         var other = self.machine()
         other.goal?.challenge = .tls
-        #expect(run(&other).0 == .failed(.init(text: "the authority offers no tls-alpn-01 for a.test")))
+        #expect(run(&other).0 == .failed(.init(text: "ACME server offers no tls-alpn-01 for a.test")))
     }
 
     @Test mutating func a_profile_is_ordered_where_the_authority_has_it() {
@@ -187,7 +187,7 @@ import Testing
         #expect(authority.orders.map(\.profile) == ["short"])
         var other = self.machine()
         other.goal?.profile = "long"
-        #expect(run(&other).0 == .failed(.init(text: "the authority has no profile long; it has: short")))
+        #expect(run(&other).0 == .failed(.init(text: "ACME server has no profile long; available: short")))
     }
 
     @Test(arguments: ["certificate pending", "another"]) mutating func a_chain_is_chosen(end: String) throws {

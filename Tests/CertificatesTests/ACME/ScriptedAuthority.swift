@@ -3,16 +3,16 @@ import Cryptography
 
 @testable import Certificates
 
-/// An authority that checks each request as RFC 8555 demands; its certificates are plain texts.
+/// A mock ACME server that validates requests per RFC 8555 and issues dummy certificates.
 struct ScriptedAuthority {
     struct Order {
         var name: String
         var replaces: String?
         var profile: String?
-        /// The result of checking the proof; nil until it was checked.
+        /// The result of challenge validation, or nil before it.
         var isProved: Bool?
         var isFinalized = false
-        /// How often the order is then still reported as being processed.
+        /// The number of polls for which the order stays in `processing`.
         var work = 1
     }
 
@@ -37,22 +37,22 @@ struct ScriptedAuthority {
     private var nonces: Set<String> = []
     private var noncesEver = 0
     var hasAccount = false
-    /// What the authority was told about how to reach the operator.
+    /// The contact lists that the server received.
     var contacts: [[String]] = []
     var orders: [Order] = []
-    /// Answers to give in place of the right one, in their order, for URLs whose path ends in this way.
+    /// Responses to return once each, in order, for URLs with this path suffix.
     var troubles: [(path: String, answer: OrderMachine.Answer)] = []
-    /// Answers that are always given in place of the right one.
+    /// Responses that always replace the normal one.
     var habits: [(path: String, answer: OrderMachine.Answer)] = []
-    /// Whether answers have a nonce.
+    /// Whether responses include a nonce.
     var givesNonces = true
-    /// The kinds of challenges that names have.
+    /// The challenge types that the server offers.
     var challenges = ["dns-01", "http-01", "tls-alpn-01"]
-    /// The proofs that the authority can find.
+    /// The challenge responses that validation can find.
     var proofs: [OrderMachine.Proof] = []
     /// The requests, in their order.
     var log: [String] = []
-    /// The faults of requests.
+    /// The protocol violations found in requests.
     var offences: [String] = []
 
     init(key: SigningKey) { self.key = key }
@@ -77,7 +77,7 @@ struct ScriptedAuthority {
         return answer
     }
 
-    /// What the authority issues for an order.
+    /// Returns the dummy certificate of an order.
     static func certificate(_ number: Int) -> [UInt8] { Array("-----BEGIN CERTIFICATE-----\n\(number)\n".utf8) }
 
     /// The payload of a valid message; nil for any other.

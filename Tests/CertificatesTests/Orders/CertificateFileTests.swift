@@ -4,9 +4,9 @@ import Testing
 
 @testable import Certificates
 
-@Suite("Files of certificates")
+@Suite("Certificate state files")
 struct CertificateFileTests {
-    /// Runs a test with a folder of its own.
+    /// Runs a test in a temporary directory.
     private func withFolder(_ body: (_ path: String) throws -> Void) throws {
         var template = Array("/tmp/apus-certificates-XXXXXX".utf8CString)
         let path = String(cString: try #require(mkdtemp(&template)))
@@ -18,7 +18,7 @@ struct CertificateFileTests {
         SharedRecord(subject: subject, generation: 1, rank: 0, text: "{}")
     }
 
-    @Test("a file is read again, by its user alone, and by a node with another name")
+    @Test("a file round-trips, is private to its owner and is read by a renamed node")
     func files() throws {
         try self.withFolder { folder in
             let file = CertificateFile(in: folder, nodeName: "lb/1")
@@ -32,7 +32,7 @@ struct CertificateFileTests {
         }
     }
 
-    @Test("a damaged file is moved aside, one of a later release left alone")
+    @Test("a corrupt file is moved aside, and one from a newer release is left alone")
     func damage() throws {
         try self.withFolder { folder in
             let file = CertificateFile(in: folder, nodeName: "one")

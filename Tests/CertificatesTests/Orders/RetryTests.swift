@@ -105,7 +105,7 @@ import Testing
         #expect(cluster.orders["a.test"] == 2)
     }
 
-    /// Refused proofs count against the authority's limits, so only the first attempt has both ways.
+    /// Failed validations count against the CA's rate limits, so only the first attempt tries both types.
     @Test func a_name_is_proved_first_as_it_was_last_and_in_turn_after_failures() {
         var cluster = SimulatedCluster(count: 1, seed: 17)
         cluster.start(0, names: ["a.test"])
@@ -136,7 +136,7 @@ import Testing
         #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)
         cluster.give(0, .ended(job, .failed(.init(text: "closed", closedAccount: url))))
         #expect(cluster.nodes[0].machine.accounts[job.authority] == nil)
-        // Members of earlier releases take whatever has a key and a URL for an account.
+        // Earlier releases treat any record with a key and a URL as an account.
         #expect(cluster.nodes[0].machine.store.records[SharedAccount.subject(job.authority)]?.text == "{}")
         cluster.run(.seconds(60))
         #expect(cluster.orders[""] == 2)

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Certificates
 
-/// Whole clusters, each from many seeds.
+/// Cluster simulations, each run with many random seeds.
 @Suite struct SharedOrderTests {
     private static let seeds: ClosedRange<UInt64> = 1...40
     private static let names = (1...30).map { "n\($0).test" }
@@ -27,7 +27,7 @@ import Testing
         #expect(cluster.orders.values.allSatisfy { $0 == 1 }, "\(cluster.orders.filter { $0.value != 1 })")
     }
 
-    /// Whoever is first for a name may be at work for others longer than the next member waits, so that two want it at once.
+    /// A name's first-ranked member may be busy for longer than the next one waits, so both may claim it.
     @Test(arguments: 1...10 as ClosedRange<UInt64>) func more_names_than_fit_at_a_time_are_ordered_once(seed: UInt64) {
         let names = (1...200).map { "n\($0).test" }
         var cluster = started(seed, names: names)
@@ -38,12 +38,12 @@ import Testing
 
     @Test(arguments: seeds) func another_node_goes_on_with_the_orders_of_one_that_dies(seed: UInt64) {
         var cluster = started(seed)
-        // At another moment of the work with each seed.
+        // Each seed kills the node at a different point.
         cluster.run(.milliseconds(Int64(4_000 + seed * 100)))
         cluster.kill(Int(seed % 3))
         cluster.run(.seconds(120))
         #expect(agrees(cluster))
-        // What it had placed and told nobody about may have to be placed again: as much as was on its way.
+        // Orders that the dead node placed but had not yet replicated may be placed again.
         let orders = cluster.orders.values.reduce(0, +)
         #expect(orders <= Self.names.count + 1 + CertificateMachine.parallelMax, "\(orders)")
     }

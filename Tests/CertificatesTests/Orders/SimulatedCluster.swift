@@ -1,13 +1,17 @@
 @testable import Certificates
 
-/// Members and an authority on a virtual clock; a seed decides all that is random.
+/// Simulates cluster members and a CA on a virtual clock, deterministically from a seed.
 struct SimulatedCluster {
     struct Node {
         var machine: CertificateMachine
         var isUp = true
-        /// The number of its starts: work that began before the last one is dropped.
+        /// The node's start count.
+        ///
+        /// Work from before the last start is dropped.
         var life = 0
-        /// The side of a partition that the node is on: only nodes of one side hear one another.
+        /// The node's network partition.
+        ///
+        /// Only nodes in the same one can communicate.
         var side = 0
         /// Seconds that its clock is ahead.
         var clockError = 0
@@ -32,21 +36,23 @@ struct SimulatedCluster {
     var now = Duration.zero
     private var queue: [(at: Duration, node: Int, life: Int, action: Action)] = []
     private var state: UInt64
-    /// Orders placed for each name, and accounts made under the empty one.
+    /// The orders placed per name.
+    ///
+    /// The empty name counts account registrations.
     var orders: [String: Int] = [:]
-    /// Names whose orders the authority refuses.
+    /// Names whose orders the CA rejects.
     var broken: Set<String> = []
-    /// Names whose orders the authority never finishes.
+    /// Names whose orders the CA never finishes.
     var stuck: Set<String> = []
-    /// How long the records of names take until the authority can see them.
+    /// The DNS propagation delay per name.
     var propagation: [String: Duration] = [:]
-    /// Whether names are proved by DNS records.
+    /// Whether DNS-01 challenges are used.
     var usesDNS = false
-    /// Names that are being proved, without the `*.` of a wildcard.
+    /// Names being validated, without a wildcard's `*.`.
     private var proving: Set<String> = []
-    /// Names that were to be proved while a proof was at the same place.
+    /// Names whose DNS-01 record was already in use by another order.
     var collisions: [String] = []
-    /// The email addresses that the authority was told after the account was made.
+    /// The email addresses sent to the CA after registration.
     var emails: [String?] = []
     /// When each name was ordered.
     var attempts: [String: [Duration]] = [:]
@@ -70,7 +76,7 @@ struct SimulatedCluster {
         .init(monotonic: now, wall: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
     }
 
-    // MARK: What the tests do
+    // MARK: Test controls
 
     /// Starts a node that needs certificates for these names, and that finds the others on its side after a while.
     mutating func start(_ node: Int, names: [String], settings: String = "", email: String? = nil) {
@@ -105,7 +111,7 @@ struct SimulatedCluster {
         meet(after: .seconds(3))
     }
 
-    /// Puts nodes on sides that do not hear each other.
+    /// Assigns each node to a network partition.
     mutating func part(_ sides: [Int]) {
         for (node, side) in sides.enumerated() { nodes[node].side = side }
         meet(after: .seconds(3))
@@ -146,7 +152,7 @@ struct SimulatedCluster {
         now = end
     }
 
-    // MARK: What the world does
+    // MARK: Simulation
 
     private mutating func send(_ action: Action, to node: Int, after time: Duration) {
         queue.append((now + time, node, nodes[node].life, action))
@@ -202,7 +208,9 @@ struct SimulatedCluster {
         one != other && nodes[one].isUp && nodes[one].side == nodes[other].side
     }
 
-    /// The work of a node with the authority, whose first answer tells the time.
+    /// Simulates one stage of an ACME order.
+    ///
+    /// The first response carries the server's time.
     private mutating func work(_ assignment: CertificateMachine.Assignment, stage: Int, at node: Int) {
         let job = assignment.job
         switch stage {

@@ -4,7 +4,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Certificates
 
-@Suite("Which certificate a client gets")
+@Suite("Certificate selection")
 struct CertificateChoiceTests {
     private static let names = [["shop.example"], ["shop.example"], ["*.b.example", "c.example"], ["*.b.example"]]
     private static let kinds: [KeyKinds] = [.p256, .rsa, .p256, .rsa]
@@ -20,14 +20,14 @@ struct CertificateChoiceTests {
         return hello
     }
 
-    @Test("the first for the name whose key the client can use, else the first")
+    @Test("prefers the first matching certificate with a supported key type")
     func kinds() {
         let choice = Self.choice()
         #expect(choice.alternatives == [1, 3])
         #expect(choice.place(for: Self.hello("shop.example", .all)) == 0)
         #expect(choice.place(for: Self.hello("shop.example", .rsa)) == 1)
         #expect(choice.place(for: Self.hello("a.b.example", .rsa)) == 3)
-        // There is no other one for it.
+        // This name has no other certificate.
         #expect(choice.place(for: Self.hello("c.example", .rsa)) == 2)
         #expect(choice.place(for: Self.hello("shop.example", .ed25519)) == 0)
         for name in [nil, "else.example"] {
@@ -36,14 +36,14 @@ struct CertificateChoiceTests {
         }
     }
 
-    @Test("the listener's suites of TLS 1.2 decide too, for clients that speak no later version")
+    @Test("the listener's cipher suites restrict the key type for TLS 1.2 clients")
     func suites() {
         let choice = Self.choice(["ECDHE-RSA-AES128-GCM-SHA256"])
         #expect(choice.place(for: Self.hello("shop.example", .all, isOld: true)) == 1)
         #expect(choice.place(for: Self.hello("shop.example", .all)) == 0)
     }
 
-    @Test("a host is elsewhere when another certificate is for it and the shown one is not")
+    @Test("a request is misdirected if only another certificate covers its host")
     func elsewhere() {
         let choice = Self.choice()
         #expect(choice.isElsewhere("c.example", than: 0))

@@ -11,7 +11,7 @@ import Testing
         }
         #expect(text(15, of: 90) == nil && text(14, of: 90) == nil)
         #expect(text(13, of: 90) == "/a.pem expires on 1970-04-01 00:00 UTC; renew it")
-        // One of ten days is renewed when a third of that is left, and named when that has not happened.
+        // A ten-day certificate is renewed with a third left, so the warning comes only after that.
         #expect(text(3, of: 10) == nil && text(1, of: 10) != nil)
         #expect(text(0, of: 90) != nil && text(-1, of: 90) == nil)
     }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Certificates
 
-@Suite("Files of certificates and revocations")
+@Suite("Certificate and CRL files")
 struct FileContentTests {
-    @Test("one that is too large is refused with the size that it may have", arguments: [1, 3])
+    @Test("an oversized file is rejected with a message that states the limit", arguments: [1, 3])
     func tooLarge(mebibytes: Int) throws {
         var name = Array("/tmp/apus-list-XXXXXX".utf8CString)
         let descriptor = mkstemp(&name)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Certificates
 
-@Suite("Names that certificates are for")
+@Suite("Certificate lookup by SNI")
 struct ServerNamesTests {
     private let names = ServerNames([
         ["first.example", "shared.example"], ["*.b.example", "*.shared.example"], ["x.b.example", "shared.example"],
@@ -23,7 +23,7 @@ struct ServerNamesTests {
     }
 
     @Test(
-        "the name itself comes before a wildcard for its first label, and of two certificates the first",
+        "an exact match beats a wildcard, and the first of two certificates wins",
         arguments: [
             ("first.example", 0), ("FIRST.example", 0), ("first.example.", 0), ("shared.example", 0),
             ("a.b.example", 1), ("x.b.example", 2), ("X.B.EXAMPLE.", 2), ("b.example", 3), ("a.shared.example", 1),
@@ -34,14 +34,14 @@ struct ServerNamesTests {
     }
 
     @Test(
-        "a wildcard is for one label and not for none",
+        "a wildcard matches exactly one label",
         arguments: ["z.a.b.example", "example", ".example", "", ".", "com", "a.first.example", "*.c.d"]
     )
     func notFound(name: String) {
         #expect(names.index(for: name) == nil)
     }
 
-    @Test("a name of a certificate ends neither its element nor the field")
+    @Test("delimiters in certificate names are escaped in X-Forwarded-Client-Cert")
     func escaped() {
         let names = ["spiffe://a/b?c=d", "a;URI=b,Hash=\"c\"", "a\r\n\u{e9}\u{7f} "]
         let expected = ["spiffe://a/b?c=d", "a%3bURI=b%2cHash=%22c%22", "a%0d%0a%c3%a9%7f%20"]
@@ -49,7 +49,7 @@ struct ServerNamesTests {
         #expect(ClientCertificateField.escaped(Array(repeating: 0x61, count: 10_000)).utf8.count == 1_024)
     }
 
-    @Test("a day is written as the calendar has it")
+    @Test("dates are formatted in UTC")
     func days() {
         #expect(CalendarDay.text(0) == "1970-01-01 00:00 UTC")
         #expect(CalendarDay.text(1_709_251_199) == "2024-02-29 23:59 UTC")

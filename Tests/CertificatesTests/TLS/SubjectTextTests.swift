@@ -12,7 +12,7 @@ import Testing
         }
     }
 
-    /// Undoes the escapes of a subject's text, and takes its parts apart at what is not escaped.
+    /// Splits a subject at unescaped separators and unescapes each part.
     private static func parts(of text: String) -> [[UInt8]] {
         var parts: [[UInt8]] = [[]]
         var rest = Array(text.utf8)[...]

@@ -25,7 +25,7 @@ import Testing
         #expect(files.refresh() == .none)
         chmod(path, 0o701)
         files.isBad.withLockedValue { $0 = true }
-        // Told once, at the second look.
+        // The error is reported once, on the second check.
         #expect([files.refresh(), files.refresh(), files.refresh()] == [.none, .refused("a: bad"), .none])
         files.isBad.withLockedValue { $0 = false }
         #expect([files.refresh(), files.refresh()] == [.taken, .none])
