@@ -33,13 +33,14 @@ package struct BodyReader {
     var framing: Framing
     /// Bytes of payload so far, framing not counted.
     package private(set) var payloadBytes: UInt64 = 0
-    /// Whether other implementations might find another end of the body: then the sender's connection must not be used for
-    /// further messages.
+    /// Whether another parser might end the body elsewhere.
+    ///
+    /// If so, the connection must not be reused.
     package private(set) var isLoose = false
-    /// What was wrong with the chunks when the result was `.failed`.
+    /// The framing error behind a `.failed` result.
     package private(set) var fault: ChunkedError?
 
-    /// A request's body of which nothing has come.
+    /// Creates a reader for a request body.
     package init(_ framing: RequestFraming) {
         switch framing {
         case .none: self.framing = .none
@@ -48,7 +49,7 @@ package struct BodyReader {
         }
     }
 
-    /// An answer's body of which nothing has come.
+    /// Creates a reader for a response body.
     package init(_ framing: ResponseFraming) {
         switch framing {
         case .none: self.framing = .none
@@ -64,7 +65,7 @@ package struct BodyReader {
     /// Whether the body ends when the sender closes its connection.
     package var endsByClosing: Bool { if case .untilClose = self.framing { true } else { false } }
 
-    /// The announced bytes of payload that have not come yet; nil when the head announced no length.
+    /// The remaining bytes of `Content-Length`, or nil with other framing.
     package var announcedLength: UInt64? { if case .length(let length) = self.framing { length } else { nil } }
 
     /// Sets the rules for trailers; to be called before the body is read.
@@ -75,10 +76,10 @@ package struct BodyReader {
         }
     }
 
-    /// Reads as many bytes as possible and passes the pieces to forward to `emit`, in order.
+    /// Consumes as many bytes as possible and passes the slices to forward to `emit`, in order.
     ///
-    /// A piece shares the memory of `bytes`; only lines that have to be rewritten are copies. `hopNames` are the names of
-    /// trailers that must not be forwarded.
+    /// Slices share the memory of `bytes`; only rewritten lines are copied. `hopNames` are the trailers that must not
+    /// be forwarded.
     package mutating func read(
         _ bytes: inout ByteBuffer,
         as encoding: Encoding,
@@ -134,11 +135,11 @@ package struct BodyReader {
         return true
     }
 
-    /// The last chunk, which ends a body that is forwarded in chunks after it was received until the end of the connection.
+    /// The terminating chunk, used when a close-delimited body is forwarded as chunked.
     package static let lastChunk = ByteBuffer(string: "0\r\n\r\n")
     private static let lineEnd = ByteBuffer(string: "\r\n")
 
-    /// Parses the chunks; adjacent bytes that are forwarded unchanged become one piece.
+    /// Parses the chunks, merging adjacent unchanged bytes into one slice.
     private mutating func readChunks(
         _ bytes: inout ByteBuffer,
         _ decoder: inout ChunkedDecoder,

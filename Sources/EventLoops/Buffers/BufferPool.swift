@@ -2,17 +2,18 @@ package import NIOCore
 
 /// Reusable buffers of one event loop for message heads and log lines, so that requests need no allocation in a steady state.
 package struct BufferPool {
-    /// The most spare buffers; with more exchanges than this at a time, buffers are allocated.
+    /// The maximum number of spare buffers.
+    ///
+    /// More concurrent requests than this cause allocations.
     package static var spareMax: Int { 256 }
     /// A buffer that grew beyond this many bytes is not kept.
     static var capacityMax: Int { 16_384 }
-    /// Bytes of a new buffer: enough for the rewritten head of a usual browser's request.
+    /// The capacity of a new buffer, enough for a typical browser's rewritten request head.
     static var initialCapacity: Int { 1_024 }
 
     var spare: [ByteBuffer] = []
     let allocator = ByteBufferAllocator()
 
-    /// A pool without spare buffers.
     package init() {}
 
     package mutating func take() -> ByteBuffer {

@@ -1,24 +1,26 @@
 package import NIOCore
 
-/// Buffers that one event loop fills in turn, each again as soon as nobody needs its bytes any more.
+/// A per-event-loop ring of buffers, each reused once nothing else references it.
 ///
-/// An HTTP/1.1 connection sends or copies what was written at once, so one buffer is enough. Streams of HTTP/2 keep theirs until the
-/// end of the loop's turn, when the bytes of all are sent together.
+/// HTTP/1.1 sends or copies writes immediately, so one buffer is enough. HTTP/2 streams hold theirs until the end of
+/// the event loop iteration, when all are sent together.
 package struct BufferRing {
-    /// The most buffers; with more answers than this in one turn, memory is allocated.
+    /// The maximum number of buffers.
+    ///
+    /// More responses than this in one iteration cause allocations.
     private static let countMax = 64
 
-    /// Each is nil while it is being filled.
+    /// An entry is nil while its buffer is being filled.
     private var buffers: [ByteBuffer?] = [nil]
     /// The index of the buffer that was filled last.
     private var place = 0
 
     package init() {}
 
-    /// An empty buffer, which is to be given back when it is filled.
+    /// Returns an empty buffer, which must be recycled once it is filled.
     package mutating func take() -> ByteBuffer {
         if let buffer = self.takeFree(self.place) { return buffer }
-        // The next one is the one that was filled the longest ago.
+        // The next buffer is the least recently filled.
         let next = (self.place + 1) % self.buffers.count
         if let buffer = self.takeFree(next) {
             self.place = next
@@ -33,7 +35,9 @@ package struct BufferRing {
         return ByteBufferAllocator().buffer(capacity: BufferPool.initialCapacity)
     }
 
-    /// Gives back the buffer that was taken last; its bytes may still be in use.
+    /// Returns the last buffer taken to the ring.
+    ///
+    /// Its bytes may still be in use.
     package mutating func giveBack(_ buffer: consuming ByteBuffer) {
         self.buffers[self.place] = buffer.capacity <= BufferPool.capacityMax ? buffer : nil
     }

@@ -1,4 +1,4 @@
-/// Text at a fixed address, so that requests can use its bytes without any cost.
+/// A string's bytes at a fixed address, so that requests can use them without copying.
 package final class FixedText: @unchecked Sendable {
     /// The text's bytes; valid as long as the object exists.
     package let bytes: UnsafeRawBufferPointer

@@ -1,25 +1,29 @@
 import Glibc
 import NIOCore
 
-/// The receive buffers that all connections of one event loop share.
+/// The receive buffers shared by all connections of one event loop.
 ///
-/// Received bytes are usually forwarded at once, and the next read uses the same memory. So it stays in the processor's cache,
-/// and an idle connection needs no buffer. Only bytes that somebody keeps occupy a buffer for longer.
+/// Received bytes are usually forwarded at once, so the next read reuses the memory. It stays in the CPU cache, and
+/// idle connections need no buffer. A buffer is tied up only while its bytes are retained.
 ///
 /// Confined to its event loop.
 final class InputBuffers {
-    /// The most bytes of one read: with fewer, the system calls cost more than the copying; with more, the data leaves the cache.
+    /// The maximum bytes per read.
+    ///
+    /// Smaller reads are dominated by system call cost, and larger ones overflow the cache.
     static let size = 131_072
     /// Up to this size, received bytes are copied to a small buffer, so that keeping them does not occupy a large one.
     private static let copiedMax = 4_096
-    /// The most large buffers in use elsewhere that are checked for reuse later.
+    /// The maximum number of retained large buffers that are tracked for reuse.
     private static let spareMax = 8
 
     private let allocator = ByteBufferAllocator()
     private var large: ByteBuffer
-    /// The bytes of ``large``, which stay where they are until it is lent.
+    /// The storage of ``large``, valid until that buffer is handed out.
     private var largeMemory: UnsafeMutableRawPointer?
-    /// Whether somebody else may use ``large``; also before the first read.
+    /// Whether ``large`` may be referenced elsewhere.
+    ///
+    /// Also true before the first read.
     private var isLargeLent: Bool = true
     private var small: ByteBuffer
     private var spare: [ByteBuffer] = []
@@ -32,7 +36,7 @@ final class InputBuffers {
     /// The result of a read.
     enum Received {
         case bytes(ByteBuffer)
-        /// The other end has finished sending.
+        /// The peer has finished sending.
         case end
         /// The read failed with this errno.
         case failure(CInt)
@@ -56,14 +60,14 @@ final class InputBuffers {
         return .bytes(self.small)
     }
 
-    /// Provides a large buffer that nobody else uses.
+    /// Ensures that the large buffer is uniquely owned.
     private func renewLarge() {
         if self.large.modifyIfUniquelyOwned({ $0.clear() }) == nil { self.replaceLarge() }
         self.largeMemory = self.large.withVeryUnsafeMutableBytes(\.baseAddress)
         self.isLargeLent = false
     }
 
-    /// Replaces the large buffer, because somebody still uses its contents.
+    /// Replaces the large buffer while its contents are still referenced.
     private func replaceLarge() {
         // The oldest one is probably held for a slow receiver; it is freed when that is done.
         if self.spare.count == Self.spareMax { self.spare.removeFirst() }

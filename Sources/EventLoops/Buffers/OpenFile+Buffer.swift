@@ -2,7 +2,7 @@ package import Files
 package import NIOCore
 
 extension OpenFile {
-    /// Reads a part of the file behind what a buffer has; false where the file does not have it any more.
+    /// Appends a byte range of the file to `buffer`; returns false if the range can no longer be read.
     package func read(_ part: Range<Int>, into buffer: inout ByteBuffer) -> Bool {
         let written = buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: part.count) { memory in
             let memory = UnsafeMutableRawBufferPointer(rebasing: memory[..<part.count])

@@ -3,21 +3,20 @@ package import NIOCore
 
 /// Bytes that were written to a connection and that the kernel has not accepted yet.
 package struct OutputQueue {
-    /// The most pieces that one system call sends.
+    /// The maximum number of buffers per system call.
     private static let piecesMax = 32
-    /// Up to this size, pieces for a slow receiver are copied together: otherwise each would keep its whole receive buffer in
-    /// memory.
+    /// Writes up to this size for a slow receiver are coalesced, since each would otherwise pin a whole receive buffer.
     private static let gatheredMax = 1_024
     private static let gatheredCapacity = 8_192
 
-    /// The next piece; usually the only one.
+    /// The next buffer to send, usually the only one.
     ///
-    /// Nil for none: an empty buffer is one object for all event loops, which would count references to it.
+    /// It is nil rather than empty, since all empty buffers share one object whose reference count would be contended.
     private var first: ByteBuffer?
     private var others: [ByteBuffer] = []
-    /// The index of the next piece in ``others``.
+    /// The index of the next buffer in ``others``.
     private var next = 0
-    /// Whether the last of them is a buffer of the queue's own, to which further pieces can be copied.
+    /// Whether the last buffer belongs to the queue, so that small writes can be appended to it.
     private var isLastOwn = false
     package private(set) var byteCount = 0
 
@@ -25,7 +24,9 @@ package struct OutputQueue {
 
     var isEmpty: Bool { self.byteCount == 0 }
 
-    /// Appends a piece; `isSlow`: Whether the receiver has not accepted all earlier bytes.
+    /// Appends a buffer.
+    ///
+    /// `isSlow` says that the receiver has not accepted all earlier bytes.
     package mutating func append(_ bytes: ByteBuffer, isSlow: Bool) {
         let count = bytes.readableBytes
         guard count > 0 else { return }
@@ -56,7 +57,7 @@ package struct OutputQueue {
         case failure(CInt)
     }
 
-    /// Sends the first pieces.
+    /// Sends the first buffers with one system call.
     mutating func send(to socket: CInt, flags: CInt) -> Sent {
         let flags = flags | CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
         guard let first = self.first else { return .all }
@@ -92,7 +93,7 @@ package struct OutputQueue {
         }
     }
 
-    /// Moves the first bytes to `target`, as many as it has room for; there must be that many.
+    /// Fills `target` from the front of the queue, which must hold enough bytes.
     package mutating func take(into target: UnsafeMutableRawBufferPointer) {
         var filled = 0
         while filled < target.count, let first = self.first {

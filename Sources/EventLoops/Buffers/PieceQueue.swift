@@ -5,18 +5,17 @@ import NIOCore
 /// The TLS library keeps a buffer as large as the largest flush that a connection ever had, for as long as the connection exists:
 /// a burst of 256 KiB to each of ten thousand clients would occupy gigabytes.
 package struct PieceQueue {
-    /// The most bytes of one flush: with the overhead of two TLS records they fit in 32 KiB.
+    /// The maximum bytes per flush, which fit in 32 KiB with the overhead of two TLS records.
     package static let sizeMax = 32_000
 
     private var buffers: [ByteBuffer] = []
     private var index = 0
 
-    /// Appends bytes behind those that wait.
     mutating func append(_ bytes: ByteBuffer) {
         if bytes.readableBytes > 0 { self.buffers.append(bytes) }
     }
 
-    /// Removes and returns the next bytes to send, small buffers together and large ones in parts; nil when nothing waits.
+    /// Returns the next bytes to send, merging small buffers and splitting large ones; nil if the queue is empty.
     mutating func next() -> ByteBuffer? {
         guard self.index < self.buffers.count else {
             self.buffers.removeAll(keepingCapacity: self.buffers.capacity <= 16)
@@ -26,7 +25,7 @@ package struct PieceQueue {
         let left = self.buffers[self.index].readableBytes
         if left > Self.sizeMax { return self.buffers[self.index].readSlice(length: Self.sizeMax) }
         var piece = self.take()
-        // A head and a small body are sent as one piece.
+        // A head and a small body are sent together.
         while self.index < self.buffers.count,
             piece.readableBytes + self.buffers[self.index].readableBytes <= Self.joinedMax
         {

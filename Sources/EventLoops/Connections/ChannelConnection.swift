@@ -3,18 +3,17 @@ package import NIOCore
 import NIOSSL
 import NIOTLS
 
-/// Makes the end of a SwiftNIO pipeline usable as a ``Connection``: for connections with TLS or a PROXY header on a
-/// ``SocketChannel``.
+/// Adapts the tail of a SwiftNIO pipeline to ``Connection``, for TLS or the PROXY protocol on a ``SocketChannel``.
 ///
-/// Handlers before it may call back while they are being called. The user is informed of such events later, as of all other
-/// consequences of its own calls.
+/// Earlier handlers may call back reentrantly. Such events are deferred, like all events that the delegate's own calls
+/// cause.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// The events that the user is informed of.
+    /// The events delivered to the delegate.
     private enum Event {
         case connected
         case secured(String?)
@@ -31,9 +30,9 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
     let tls: SecuredConnection?
     private let loop: SocketLoop
     private var context: ChannelHandlerContext?
-    /// Bytes that wait to be flushed, with TLS only: its library keeps a buffer as large as the largest flush (``PieceQueue``).
+    /// Unflushed bytes of a TLS connection, queued because NIOSSL keeps a buffer as large as the largest flush.
     private var pieces: PieceQueue?
-    /// Nil until a handshake of TLS has ended.
+    /// Nil until the TLS handshake has completed.
     private var tlsBuffers: TLSBuffers?
     private var hasUnflushed = false
     fileprivate(set) var failure: (any Error)?
@@ -41,7 +40,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     /// The number of calls to earlier handlers in progress.
     private var calls = 0
-    /// Events that came meanwhile, and were not reported yet.
+    /// Events deferred during reentrant calls.
     private var untold: [Event] = []
 
     init(tls: SecuredConnection?, on loop: SocketLoop) {
@@ -50,9 +49,9 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         if tls != nil { self.pieces = PieceQueue() }
     }
 
-    // MARK: Telling the user
+    // MARK: Delegate events
 
-    /// Whether the user may be informed now: no handler is being called, and no earlier event is waiting.
+    /// Whether the delegate may be called now: no handler call is in progress and no event is pending.
     private var isFree: Bool { self.calls == 0 && self.untold.isEmpty }
 
     private func tell(_ event: Event) {
@@ -95,7 +94,7 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
         self.calls -= 1
     }
 
-    // MARK: Requests of the user
+    // MARK: Connection operations
 
     override func send(_ bytes: ByteBuffer) {
         guard self.pieces != nil, !self.hasUnflushed, 1...PieceQueue.sizeMax ~= bytes.readableBytes else {
@@ -228,23 +227,24 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 
     private func handshakeEnded(on channel: SocketChannel) {
         guard channel.connection.socket >= 0 else { return }
-        // Nothing answers a client's last message of TLS 1.3. With Nagle's algorithm on, its request would wait 40 ms for that.
+        // Nothing replies to a TLS 1.3 client's Finished. With Nagle's algorithm, its request would wait 40 ms for the
+        // ACK.
         StreamSocket.delayAcknowledgements(of: channel.connection.socket, false)
         self.tlsBuffers = self.tlsBuffers ?? TLSBuffers(of: channel.connection)
         channel.tlsBuffers = self.tlsBuffers
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // The first says why; others may follow from it.
+        // Keep the first error, since later ones may be its consequences.
         self.failure = self.failure ?? error
-        // If the connection ended without TLS's close_notify, the channel reports next which part has ended.
+        // After an unclean TLS shutdown, the channel reports next which direction was closed.
         if self.tls?.isEstablished == true, case NIOSSLError.uncleanShutdown = error { return }
         self.close(isOrderly: false)
     }
 
     func channelInactive(context: ChannelHandlerContext) { self.ended() }
 
-    /// Informs the user once that the connection is over.
+    /// Notifies the delegate once that the connection has closed.
     private func ended() {
         guard !self.isOver else { return }
         self.isOver = true
@@ -253,9 +253,9 @@ final class ChannelConnection: Connection, ChannelInboundHandler, RemovableChann
 }
 
 extension Connection {
-    /// The user's end of a pipeline whose handlers are all in place.
+    /// Appends a connection to a fully configured pipeline.
     ///
-    /// `tls`: What they speak with the client; nil for a connection without TLS.
+    /// `tls` is nil for plaintext.
     package static func behind(
         _ pipeline: ChannelPipeline.SynchronousOperations,
         tls: SecuredConnection?,
@@ -266,9 +266,11 @@ extension Connection {
         return connection
     }
 
-    /// Connects to an address, to speak TLS there: the user hears that it has accepted, and then of the handshake's end.
+    /// Opens a TLS connection.
     ///
-    /// `header`: What goes before the handshake; nil for nothing.
+    /// The delegate is notified when TCP connects and again after the handshake.
+    ///
+    /// `header` is an optional PROXY header to send before the handshake.
     package static func connect(
         to address: SocketAddress,
         by tls: SecuredConnection,

@@ -4,52 +4,54 @@ public import NIOCore
 
 /// A byte stream on one event loop: a socket, or a stream within TLS or HTTP/2.
 ///
-/// Its user writes bytes and is informed of events (``ConnectionUser``). No function here calls the user before it returns, so
-/// each can be called in the middle of a state change. The resulting events are reported later in the same turn of the event
-/// loop, or in the next one.
+/// Events go to its ``ConnectionUser``. No method calls the delegate synchronously, so each is safe to call in the
+/// middle of a state change. Resulting events are delivered later in the same event loop iteration or in the next.
 ///
-/// This layer knows nothing of requests. An abstract base class: ``SocketConnection`` is a socket. Confined to its event loop.
+/// This abstract base class knows nothing of requests; see ``SocketConnection``. Confined to its event loop.
 open class Connection: SocketSource {
-    /// The object that is informed of events; nil after the end.
+    /// The receiver of events, or nil after the connection has ended.
     ///
-    /// Both keep strong references to each other until the connection has ended.
+    /// Connection and delegate retain each other until then.
     package final var user: (any ConnectionUser)?
-    /// Whether more should be written: becomes false when more than ``queueMax`` bytes are queued, and true again when half of
-    /// that is left.
+    /// Whether to keep writing.
+    ///
+    /// Turns false above ``highWatermark`` queued bytes, and true again at half of that.
     package final var isWritable = true
-    /// The most bytes that may be queued before the user should stop writing.
+    /// The number of queued bytes above which the connection becomes unwritable.
     package final var queueMax: Int32 = 65_536
-    /// Whether the other end accepts no more data, so that everything written is lost.
+    /// Whether the peer accepts no more data, so that writes are discarded.
     package final var isOutputBroken = false
 
     // MARK: Writing
 
-    /// Sends bytes after all that was written before, within this turn of the loop; what the kernel does not accept is queued.
+    /// Sends bytes in order within this event loop iteration, queueing what the kernel does not accept.
     open func send(_ bytes: ByteBuffer) {
         self.enqueue(bytes)
         self.flush()
     }
 
-    /// Queues bytes until ``flush()``, so that several pieces are sent together.
+    /// Queues bytes until ``flush()``, so that several writes are sent together.
     open func enqueue(_ bytes: ByteBuffer) { preconditionFailure("abstract") }
 
     /// Sends what was enqueued.
     open func flush() { preconditionFailure("abstract") }
 
-    /// What became of a part of a file that was to be sent.
+    /// The result of sending a byte range of a file.
     package enum FileSending {
-        /// So many bytes of it were sent or queued.
+        /// This many bytes were sent or queued.
         case sent(Int)
-        /// No more may be written for now; the user is told when that has changed.
+        /// The connection is not writable.
+        ///
+        /// The delegate is notified when it is again.
         case full
         /// The file has become shorter, or cannot be read.
         case failed
     }
 
-    /// Bytes of a file that are copied at once.
+    /// The maximum number of file bytes copied per call.
     private static let copiedMax = 65_536
 
-    /// Sends the beginning of a part of a file, after all that was written before.
+    /// Sends a prefix of a file's byte range, after all earlier writes.
     package func send(_ file: OpenFile, _ part: Range<Int>) -> FileSending {
         let count = min(part.count, Self.copiedMax)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
@@ -61,81 +63,80 @@ open class Connection: SocketSource {
     /// Whether ``flush()`` has something to do.
     open var needsFlush: Bool { preconditionFailure("abstract") }
 
-    /// Written bytes that are queued here.
+    /// The number of written bytes still queued in user space.
     open var queuedBytes: Int { preconditionFailure("abstract") }
 
-    /// Queued bytes, plus those that the kernel has accepted and the other end has not acknowledged: the number falls while the
-    /// other end reads, however slowly.
+    /// The queued bytes plus those that the peer has not acknowledged.
+    ///
+    /// It falls while the peer reads, however slowly.
     open var untakenBytes: Int { preconditionFailure("abstract") }
 
-    /// Whether the other end's host has acknowledged none of the sent data for a while.
+    /// Whether the peer's host has acknowledged nothing for a while.
     ///
-    /// A host that is alive still acknowledges the kernel's window probes, even if its program does not read.
+    /// A live host acknowledges window probes even if its application does not read.
     open var isUnreachable: Bool { false }
 
-    /// Has the last packet of the TCP handshake wait for the first bytes beyond this turn of the loop, or sends it now.
+    /// Holds the TCP handshake's final ACK beyond this loop iteration so that it carries the first data, or sends it
+    /// now.
     ///
-    /// The other end learns of the connection only by that packet. The user may ask for the wait when it is told that the
-    /// connection is open, and has to end it.
+    /// The peer sees the connection only with that ACK. The delegate may hold it in `connected()` and must release it.
     package func holdHandshake(_ isHeld: Bool) {}
 
     // MARK: Reading
 
-    /// Requests one delivery of received bytes, and of the end of the input if that follows.
+    /// Requests one delivery of received bytes, and of EOF if that follows.
     ///
-    /// Without this call the other end has to wait (backpressure). While the user does not request bytes, the end of the
-    /// connection may go unnoticed.
+    /// Not calling this applies backpressure. A closed connection may go unnoticed while no read is pending.
     open func read() { preconditionFailure("abstract") }
 
     /// Whether there may be more received bytes to deliver; false when all that had arrived was delivered.
     open var mayHaveMore: Bool { preconditionFailure("abstract") }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Ends the output after all written bytes; the other end may continue to send.
+    /// Half-closes the connection after all written bytes.
     ///
-    /// ``ConnectionUser/outputEnded()`` is called when the end was sent. The connection ends when both sides have ended their
-    /// output.
+    /// The peer may continue to send.
+    ///
+    /// ``ConnectionUser/outputEnded()`` is called afterwards. The connection ends when both directions are closed.
     open func endOutput() { preconditionFailure("abstract") }
 
-    /// Closes the connection when all written bytes were sent.
+    /// Closes the connection once all written bytes are sent.
     ///
-    /// Enqueued bytes that were not flushed are sent in one segment with the end. If there are received bytes that nobody has
-    /// read, the kernel resets the connection, and the reset may overtake the last sent bytes. Where that is possible,
-    /// ``endOutput()`` must come first.
+    /// Unflushed bytes share a segment with the FIN. If received bytes are unread, the kernel sends a reset that may
+    /// overtake the last data. Call ``endOutput()`` first if that can happen.
     open func closeWhenSent() { preconditionFailure("abstract") }
 
-    /// Closes the connection now, and drops queued bytes.
+    /// Closes the connection now and drops queued bytes.
     ///
-    /// `isOrderly`: Whether the other end is told that it has received everything, if the protocol has a message for that, such
-    /// as TLS.
+    /// If `isOrderly`, the protocol's shutdown message is sent, such as TLS close_notify.
     open func close(isOrderly: Bool) { preconditionFailure("abstract") }
 
     /// Closes the connection now, in an orderly way.
     package final func close() { self.close(isOrderly: true) }
 
-    /// Resets the connection, so that the other end cannot mistake partial data for the whole.
+    /// Resets the connection, so that the peer cannot mistake truncated data for complete data.
     open func reset() { preconditionFailure("abstract") }
 
     // MARK: Addresses
 
-    /// The address of the other end; nil for a Unix socket, and for a connection that ended before the address was read.
+    /// The peer's address; nil for a Unix socket, or if the connection closed before the address was read.
     package var remotePlace: ProxyHeader.Place? { nil }
 
     /// The local address of the connection; nil for a Unix socket.
     package var localPlace: ProxyHeader.Place? { nil }
 }
 
-/// The user of a ``Connection``, which is informed of its events.
+/// Receives the events of a ``Connection``.
 ///
-/// Its functions are called on the event loop, and never before a function of the connection has returned.
+/// Methods are called on the event loop, and never from within a call to the connection.
 package protocol ConnectionUser: AnyObject {
-    /// The connection that was being opened is open now.
+    /// The outgoing connection is established.
     func connected()
 
     /// The TLS handshake has succeeded.
     ///
-    /// `agreed`: The protocol that both sides agreed on (ALPN); nil for none.
+    /// `agreed` is the ALPN protocol, if any.
     func secured(_ agreed: String?)
 
     /// A layer between the socket and this connection has reported another event, such as a PROXY header.
@@ -143,27 +144,31 @@ package protocol ConnectionUser: AnyObject {
 
     /// Bytes were received.
     ///
-    /// Their memory belongs to the event loop and is reused unless somebody keeps the buffer, or a slice of it.
+    /// The event loop reuses their memory unless the buffer or a slice of it is retained.
     func received(_ bytes: ByteBuffer)
 
     /// The delivery that ``Connection/read()`` requested is complete; this is a good time to flush what was written meanwhile.
     func readEnded()
 
-    /// The other end has finished sending, but still receives. Called before ``readEnded()``.
+    /// The peer has half-closed the connection.
+    ///
+    /// Called before ``readEnded()``.
     func inputEnded()
 
     /// The kernel has accepted some of the queued bytes.
     func outputAdvanced()
 
-    /// More may be written again.
+    /// The connection is writable again.
     func becameWritable()
 
-    /// All bytes written before ``Connection/endOutput()`` were sent, followed by the end.
+    /// The half-close requested by ``Connection/endOutput()`` is complete.
     func outputEnded()
 
-    /// The other end accepts no more data; called only while no bytes are requested.
+    /// The peer accepts no more data.
     ///
-    /// Bytes that it sent before can still be read by ``Connection/read()``, followed by the end of the connection.
+    /// Called only while no read is pending.
+    ///
+    /// Bytes that it sent earlier can still be read with ``Connection/read()``, after which the connection ends.
     func outputBroke()
 
     /// The connection has ended; no further event follows.

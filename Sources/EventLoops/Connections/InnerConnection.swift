@@ -1,10 +1,10 @@
 package import NIOCore
 
-/// A connection without a socket, through which the node sends a request of its own.
+/// An in-memory connection that carries an internal subrequest.
 ///
-/// The request is processed like one of a client: it is balanced, waits for a free backend and is retried at another one.
+/// The subrequest is balanced, queued and retried like a client's request.
 package final class InnerConnection: Connection {
-    /// The most bytes of a response: sign-in pages have fewer.
+    /// The maximum response size in bytes, which is enough for a login page.
     private static let sizeMax = 1 << 20
 
     private let eventLoop: any EventLoop
@@ -14,7 +14,9 @@ package final class InnerConnection: Connection {
     /// Called with the whole response; nil when there is none.
     private let ended: (ByteBuffer?) -> Void
 
-    /// Creates a connection to which nothing was written; `ended` is called in a later turn of the event loop.
+    /// Creates a connection.
+    ///
+    /// `ended` is called in a later event loop iteration.
     package init(eventLoop: any EventLoop, ended: @escaping (ByteBuffer?) -> Void) {
         self.eventLoop = eventLoop
         self.ended = ended
@@ -24,7 +26,7 @@ package final class InnerConnection: Connection {
         guard !self.isOver else { return }
         self.isOver = true
         let answer = isWhole && !self.isTooLong ? self.answer : nil
-        // A user must not be called back before the function that it called has returned.
+        // The delegate must not be called reentrantly.
         self.eventLoop.assumeIsolated().execute {
             let user = self.user
             self.user = nil

@@ -1,45 +1,47 @@
 import NIOCore
 
-/// Small writes of one event loop's connections, which are held while it serves events and are then sent one after another.
+/// Buffers the small writes of an event loop's connections while it handles events, then sends them in a burst.
 ///
-/// Bytes that arrive for a sleeping process wake it, and the sender pays for that. A receiver that gets its bytes in a burst
-/// falls asleep less often, and the code of the loop and that of the kernel each stay in the processor's cache.
+/// The sender pays for waking a sleeping receiver, and bursts cause fewer wakeups. They also keep the loop's code and
+/// the kernel's code in the CPU cache.
 ///
 /// Confined to its event loop.
 final class Outbox {
-    /// The most bytes of one write: copying more costs more than holding saves.
+    /// The maximum size of a batched write.
+    ///
+    /// Copying more costs more than batching saves.
     static let writeMax: Int = 4_096
-    /// The most bytes of all writes.
+    /// The maximum total size of a batch in bytes.
     static let capacity: Int = 49_152
-    /// Nanoseconds after which held writes are sent even though more events are to be served.
+    /// Nanoseconds after which a batch is sent even if events remain.
     static let delayMax: UInt64 = 100_000
 
-    /// Where the bytes of a write are; empty for none.
+    /// The position of a write in the batch buffer; empty for none.
     typealias Place = Range<UInt16>
 
     private let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: Outbox.capacity, alignment: 16)
     private var usedBytes: Int = 0
-    /// The connections that have had a write held, in the order of the writes.
+    /// The connections with a batched write, in write order.
     private var senders = TurnList<SocketConnection>()
-    /// When the event with the first held write had been served; nil before.
+    /// When the event that made the batch's first write finished, if it has.
     private var heldSince: UInt64?
-    /// Whether writes are held.
+    /// Whether writes are being batched.
     private var isOpen: Bool = false
 
     deinit { self.memory.deallocate() }
 
-    /// Holds writes from now on.
+    /// Starts batching writes.
     func open() { self.isOpen = true }
 
-    /// Sends what is held, and holds nothing more.
+    /// Sends the batch and stops batching.
     func close() {
         self.isOpen = false
         self.sendAll()
     }
 
-    /// Holds a write of a connection that has no other one held; returns nil where the connection has to send it itself.
+    /// Adds a write for a connection that has none in the batch; returns nil if it must be sent directly.
     ///
-    /// `fill`: Copies the bytes, of which there are `count`.
+    /// `fill` copies the `count` bytes.
     @inline(__always)
     func hold(_ count: Int, of sender: SocketConnection, fill: (UnsafeMutableRawBufferPointer) -> Void) -> Place? {
         guard self.isOpen, count <= Self.writeMax else { return nil }
@@ -51,12 +53,12 @@ final class Outbox {
         return UInt16(start)..<UInt16(self.usedBytes)
     }
 
-    /// The bytes of a held write.
+    /// Returns the bytes of a batched write.
     func bytes(at place: Place) -> UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(rebasing: self.memory[Int(place.lowerBound)..<Int(place.upperBound)])
     }
 
-    /// Called after each event, so that slow ones, such as TLS handshakes, do not delay the answers of others for long.
+    /// Called after each event, so that slow ones such as TLS handshakes do not delay other responses for long.
     func sendIfDue() {
         guard !self.senders.isEmpty else { return }
         let now = NIODeadline.now().uptimeNanoseconds

@@ -5,7 +5,6 @@ package import NIOCore
 ///
 /// It is the first handler in the pipeline, before TLS. Confined to its event loop.
 package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
-    /// What comes from the socket.
     package typealias InboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
@@ -21,12 +20,12 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
         self.header = .ofClient(header)
     }
 
-    /// Sends the header for a connection of the node's own, such as a health check.
+    /// Sends the header for a connection that Apus originates, such as a health check.
     package init(own version: ProxyHeader.Version) {
         self.header = .own(version)
     }
 
-    /// Sends the header, and leaves.
+    /// Sends the header and removes the handler.
     package func channelActive(context: ChannelHandlerContext) {
         let bytes =
             switch self.header {
@@ -38,12 +37,12 @@ package final class ProxyHeaderSender: ChannelInboundHandler, RemovableChannelHa
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }
 
-    /// The header for a channel of the node's own.
+    /// Returns the PROXY header for a channel that Apus originates.
     package static func own(_ version: ProxyHeader.Version, on channel: any Channel) -> ByteBuffer {
         self.own(version, from: ProxyHeader.Place(channel.localAddress), to: ProxyHeader.Place(channel.remoteAddress))
     }
 
-    /// The header for a connection of the node's own.
+    /// Returns the PROXY header for a connection that Apus originates.
     package static func own(_ version: ProxyHeader.Version, on connection: Connection) -> ByteBuffer {
         self.own(version, from: connection.localPlace, to: connection.remotePlace)
     }

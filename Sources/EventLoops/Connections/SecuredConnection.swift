@@ -5,14 +5,13 @@ package import NIOSSL
 ///
 /// The base class for clients' connections, used directly for backends' connections; confined to the connection's event loop.
 open class SecuredConnection {
-    /// The TLS library's handler, which follows the socket.
+    /// The NIOSSL handler, which is next to the socket.
     package final private(set) var handler: NIOSSLHandler
     /// The handler's context in the pipeline; set while the following handler is part of the channel.
     private final var context: ChannelHandlerContext?
     /// Whether the handshake has succeeded.
     package final var isEstablished = false
 
-    /// The TLS that a handler speaks.
     package init(_ handler: NIOSSLHandler) {
         self.handler = handler
     }
@@ -38,8 +37,8 @@ open class SecuredConnection {
 
     /// Closes the connection now, even if bytes are still queued.
     ///
-    /// The library would wait for the other side's close_notify, which may never come. This node's own is sent if `isOrderly`;
-    /// without it the other side knows that the data is incomplete.
+    /// NIOSSL would wait for the peer's close_notify, which may never come. One is sent only if `isOrderly`; its
+    /// absence tells the peer that the data is truncated.
     package final func close(isOrderly: Bool) {
         guard let context = self.context else { return }
         if isOrderly, self.isEstablished { self.handler.close(context: context, mode: .output, promise: nil) }

@@ -19,7 +19,9 @@ extension SocketChannel: Channel {
 
     var syncOptions: (any NIOSynchronousChannelOptions)? { Options(channel: self) }
 
-    /// The options that handlers use; all others are refused.
+    /// The channel options that handlers use.
+    ///
+    /// All others are unsupported.
     private struct Options: NIOSynchronousChannelOptions {
         let channel: SocketChannel
 
@@ -65,7 +67,7 @@ extension SocketChannel: NIOTransportAccessibleChannelCore {
         return address
     }
 
-    // It is registered, bound and connected when it is made.
+    // The channel is registered, bound and connected on creation.
     func register0(promise: EventLoopPromise<Void>?) {
         promise?.fail(ChannelError.inappropriateOperationForState)
     }

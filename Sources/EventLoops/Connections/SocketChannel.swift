@@ -11,32 +11,32 @@ final class SocketChannel: @unchecked Sendable {
     let connection: SocketConnection
     private(set) lazy var pipeline = ChannelPipeline(channel: self)
     private let closePromise: EventLoopPromise<Void>
-    /// The promise for the open connection; nil once it is open, and for one that was already open.
+    /// The promise of a pending connect; nil once connected, and for accepted connections.
     private var connectPromise: EventLoopPromise<any Channel>?
     private var connectTimeout: Scheduled<Void>?
-    /// Whether the handlers have not been told of the end yet.
+    /// False once the handlers have been notified of the close.
     private(set) var isOpen = true
     private(set) var isActive = false
 
-    /// Nil until a handshake of TLS has ended, and for a connection without one.
+    /// Nil until a TLS handshake has completed.
     var tlsBuffers: TLSBuffers?
 
     // Channel options.
     var readsByItself = true
     var allowsHalfClosure = false
 
-    // The input.
+    // Input state.
     private var hasDelivered = false
     /// Whether the remaining input is being read, because the connection is broken.
     private var isDraining = false
 
-    // The output.
+    // Output state.
     private(set) var isWritable = true
     private var isOutputClosing = false
     private var outputPromise: EventLoopPromise<Void>?
     /// The number of bytes written so far.
     private var writtenCount: UInt64 = 0
-    /// Promises to be kept when the kernel has accepted all bytes up to a position.
+    /// Write promises, each fulfilled once the kernel has accepted all bytes up to its offset.
     private var promises: CircularBuffer<(end: UInt64, promise: EventLoopPromise<Void>)>?
 
     private init(_ connection: SocketConnection) {
@@ -45,11 +45,11 @@ final class SocketChannel: @unchecked Sendable {
         connection.user = self
     }
 
-    /// Serves a client's connection.
+    /// Wraps an accepted connection in a channel.
     ///
     /// - Parameters:
-    ///   - connection: Nobody has heard of it yet.
-    ///   - configure: Puts the handlers in place; the connection is closed when it throws.
+    ///   - connection: A connection without a delegate.
+    ///   - configure: Adds the handlers; the connection is closed if it throws.
     static func serve(_ connection: SocketConnection, _ configure: (any Channel) throws -> Void) {
         let channel = SocketChannel(connection)
         channel.allowsHalfClosure = true
@@ -65,13 +65,13 @@ final class SocketChannel: @unchecked Sendable {
     /// Connects to an address.
     ///
     /// - Parameters:
-    ///   - address: Where to.
-    ///   - loop: The event loop, which is the caller's.
-    ///   - timeout: Nanoseconds that it may take; nil where somebody else looks at the time.
-    ///   - allowsHalfClosure: Whether the other end may finish and still be written to.
-    ///   - configure: Puts the handlers in place.
-    /// - Returns: The channel, before its handlers hear that it is active; or an `IOError`, `ChannelError.connectTimeout`, or what
-    ///   `configure` has thrown.
+    ///   - address: The remote address.
+    ///   - loop: The caller's event loop.
+    ///   - timeout: The connect timeout in nanoseconds, or nil if the caller enforces one.
+    ///   - allowsHalfClosure: Whether the channel stays writable after the peer half-closes.
+    ///   - configure: Adds the handlers.
+    /// - Returns: The channel, before `channelActive` fires; or an `IOError`, `ChannelError.connectTimeout` or the
+    ///   error from `configure`.
     static func connect(
         to address: SocketAddress,
         on loop: SocketLoop,
@@ -139,7 +139,7 @@ final class SocketChannel: @unchecked Sendable {
     /// Completes the promises for bytes that the kernel has accepted.
     func settle() {
         guard self.promises != nil, self.connectPromise == nil else { return }
-        // Counting sends a held write, which may break the output.
+        // Reading `queuedBytes` sends any batched write, which may break the output.
         let taken = self.writtenCount - UInt64(self.connection.queuedBytes)
         guard !self.connection.isOutputBroken else { return }
         while let first = self.promises?.first, first.end <= taken {
@@ -155,7 +155,7 @@ final class SocketChannel: @unchecked Sendable {
         self.pipeline.syncOperations.fireChannelWritabilityChanged()
     }
 
-    // MARK: The end
+    // MARK: Closing
 
     /// Ends the output after all written bytes.
     func closeOutput(promise: EventLoopPromise<Void>?) {
@@ -235,7 +235,7 @@ extension SocketChannel: ConnectionUser {
     }
 
     func outputBroke() {
-        // Handlers have deadlines for what does not come, and none for what they do not read.
+        // Drain the input, since handlers have no timeout while they are not reading.
         self.isDraining = true
         self.connection.read()
     }

@@ -1,30 +1,29 @@
 import Glibc
 import NIOCore
 
-/// The input of a socket: read when the user has requested bytes, and in small portions, so that other connections need not wait
-/// long.
+/// Socket reads, which happen on demand and in bounded batches so that other connections are not starved.
 extension SocketConnection {
-    /// The most reads in one turn of the event loop, so that one fast connection does not delay the others.
+    /// The maximum number of reads per event loop iteration, so that one fast connection does not delay others.
     private static let readsPerTurn = 4
 
     struct InputState {
-        /// Whether there may be more to read, be it only the end of the input.
+        /// Whether data or EOF may be available to read.
         var isReadable = false
-        /// Whether the kernel has reported that the end follows the bytes that have arrived.
+        /// Whether the kernel has reported that EOF follows the received bytes.
         var isEndNear = false
         /// Whether a read may return fewer bytes than have arrived: it stops at urgent bytes, before an error, and on a Unix
         /// socket at a passed descriptor.
         var mayReadLess = false
-        /// Whether the user has requested bytes.
+        /// Whether the delegate has requested a read.
         var isAwaited = false
-        /// Whether bytes are being delivered to the user.
+        /// Whether bytes are being delivered to the delegate.
         var isDelivering = false
-        /// Whether the other end has finished sending.
+        /// Whether the peer has finished sending.
         var isOver = false
-        /// Whether the kernel may be late to acknowledge the first bytes, as it is after ``StreamSocket/connect(to:)``.
+        /// Whether delayed ACKs are enabled for the first bytes, as after ``StreamSocket/connect(to:)``.
         var delaysAcknowledgement = false
 
-        /// Takes in events from the kernel.
+        /// Updates the state from epoll events.
         mutating func note(_ events: SocketEvents) {
             if !events.isDisjoint(with: [.readable, .finished, .over, .failed]) { self.isReadable = true }
             if !events.isDisjoint(with: [.urgent, .failed]) { self.mayReadLess = true }
@@ -32,7 +31,7 @@ extension SocketConnection {
         }
     }
 
-    /// Reads and delivers bytes as long as there are some and the user requests them.
+    /// Reads and delivers bytes while they are available and requested.
     func readOn() {
         var reads = 0
         while self.input.isReadable, self.input.isAwaited, !self.input.isOver, self.socket >= 0 {
@@ -55,7 +54,7 @@ extension SocketConnection {
             let isAll = bytes.readableBytes < InputBuffers.size && !self.input.mayReadLess
             if isAll { self.input.isReadable = false }
             if self.input.delaysAcknowledgement, !self.input.isEndNear {
-                // A backend that writes head and body apart, with Nagle's algorithm on, would wait 40 ms in between.
+                // A backend that writes head and body separately with Nagle's algorithm would stall for 40 ms.
                 self.input.delaysAcknowledgement = false
                 StreamSocket.delayAcknowledgements(of: self.socket, false)
             }

@@ -2,35 +2,36 @@ import Files
 import Glibc
 import NIOCore
 
-/// The output of a socket: sent at once as far as the kernel accepts it, the rest when the kernel reports free buffer space.
+/// Socket writes, which are sent at once or queued until the socket is writable.
 ///
-/// While the loop serves events, a small write waits in its ``Outbox``. To the user that write is sent: whatever changes or
-/// counts the output calls ``sendHeld()`` first.
+/// While the loop handles events, a small write waits in its ``Outbox``. It counts as sent, so anything that changes or
+/// measures the output calls ``sendBatched()`` first.
 extension SocketConnection {
     struct OutputState {
         var queue = OutputQueue()
-        /// The write that waits in the outbox; while there is one, the queue is empty.
+        /// The write in the loop's batch.
+        ///
+        /// The queue is empty while there is one.
         var held: Outbox.Place = 0..<0
-        /// Whether the kernel is asked to report free buffer space.
+        /// Whether the socket is registered for EPOLLOUT.
         var isRoomWatched = false
         /// Whether the kernel's buffer was full at the last attempt to send.
         var isFull = false
-        /// What follows all written bytes.
         var ending = Ending.none
         /// Whether nothing can be sent any more.
         var isOver = false
-        /// Whether the last packet of the handshake still waits for bytes, as it does after ``StreamSocket/connect(to:)``.
+        /// Whether the TCP handshake's final ACK is still waiting for data, as after ``StreamSocket/connect(to:)``.
         var owesAcknowledgement = false
-        /// Whether the user wants it to wait; see ``Connection/holdHandshake(_:)``.
+        /// Whether the delegate is holding that ACK; see ``Connection/holdHandshake(_:)``.
         var holdsHandshake = false
     }
 
-    /// What follows all written bytes.
+    /// The kind of close to perform once all bytes are sent.
     enum Ending {
         case none
-        /// The end of the output; the input stays open.
+        /// Half-close, leaving the input open.
         case output
-        /// The end of the connection.
+        /// Close the connection.
         case all
     }
 
@@ -59,7 +60,7 @@ extension SocketConnection {
         }
     }
 
-    /// Sends the write that waits in the outbox, if there is one.
+    /// Sends this connection's batched write, if any.
     @inline(__always)
     func sendHeld() {
         if !self.output.held.isEmpty { self.sendFromOutbox() }
@@ -71,7 +72,9 @@ extension SocketConnection {
         if let sent = self.sendOnce(raw) { self.queueRest(ByteBuffer(bytes: raw[sent...])) }
     }
 
-    /// Offers bytes to the kernel; returns how many it has accepted where a rest has to be queued, else nil.
+    /// Calls `send` once.
+    ///
+    /// Returns the accepted byte count if the rest must be queued, otherwise nil.
     private func sendOnce(_ raw: UnsafeRawBufferPointer) -> Int? {
         let sent = Glibc.send(self.socket, raw.baseAddress, raw.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
         guard sent < raw.count else { return nil }
@@ -87,7 +90,7 @@ extension SocketConnection {
         self.waitForRoom()
     }
 
-    /// Moves the queued bytes to the outbox; returns whether that takes them.
+    /// Moves the queued bytes to the write batch and returns whether it accepted them.
     func holdQueued() -> Bool {
         guard self.output.ending == .none,
             let place = self.loop.outbox.hold(
@@ -121,7 +124,7 @@ extension SocketConnection {
         }
     }
 
-    /// Has the user wait until the kernel reports free buffer space.
+    /// Marks the connection unwritable until the kernel reports free buffer space.
     private func takeNoMore() -> FileSending {
         self.waitForRoom()
         self.isWritable = false
@@ -130,7 +133,7 @@ extension SocketConnection {
 
     /// Sends queued bytes as far as the kernel accepts them.
     func sendQueued() {
-        // With MSG_MORE the last bytes are sent together with the end, which follows immediately.
+        // MSG_MORE lets the last bytes share a segment with the FIN, which follows immediately.
         let flags = self.output.ending == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
             self.output.owesAcknowledgement = false
@@ -157,7 +160,7 @@ extension SocketConnection {
         }
     }
 
-    /// Tells the user to stop writing when too many bytes are queued.
+    /// Marks the connection unwritable if too many bytes are queued.
     func lookAtQueue() {
         if self.output.queue.byteCount > Int(self.queueMax) { self.isWritable = false }
     }
@@ -193,9 +196,11 @@ extension SocketConnection {
         }
     }
 
-    /// The other end accepts no more data; bytes that it sent before may still be unread, and are read first.
+    /// Handles a peer that accepts no more data.
     ///
-    /// `code`: EPIPE if it had finished sending before; after any other error the input counts as incomplete.
+    /// Bytes that it sent earlier are still delivered.
+    ///
+    /// `code` is EPIPE if the peer had finished sending. After any other error, the input counts as truncated.
     func outputBroke(_ code: CInt, _ call: String) {
         guard !self.input.isOver, self.output.ending != .all else {
             self.fail(code, call)
@@ -208,7 +213,7 @@ extension SocketConnection {
         self.output.held = 0..<0
         self.input.isReadable = true
         self.input.mayReadLess = true
-        // The user must not wait for free space, which will never come.
+        // The delegate must not wait for writability, which will never come.
         self.tellLater(self.isWritable ? .outputBreak : [.outputBreak, .room])
         self.isWritable = true
     }

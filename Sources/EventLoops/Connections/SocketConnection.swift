@@ -4,10 +4,9 @@ import Glibc
 package import HTTPWire
 package import NIOCore
 
-/// A connection on a TCP or Unix socket, which is read and written by system calls only.
+/// A TCP or Unix socket connection that uses system calls directly.
 ///
-/// The kernel reports each change only once (``SocketLoop/watchChanges(of:for:withRoom:isKnown:)``), so its reports are stored
-/// until they were processed: in `+Input` for the input, and in `+Output` for the output.
+/// Events are edge-triggered, so readiness is remembered until it is handled; see `+Input` and `+Output`.
 ///
 /// Confined to its event loop.
 package final class SocketConnection: Connection, @unchecked Sendable {
@@ -18,18 +17,19 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     private var whenClosed: (() -> Void)?
     /// The client's address; nil for a Unix socket and for a connection to a backend.
     private let client: ProxyHeader.Place?
-    /// The port that it connects to; 0 for a client's connection and for a Unix socket.
+    /// The destination port.
+    ///
+    /// 0 for accepted connections and Unix sockets.
     private let target: UInt16
     var failure: (any Error)?
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.
     private var hasError = false
-    /// Events that the user itself has caused, and that were not reported to it yet.
     var untold = Untold()
     var input = InputState()
     var output = OutputState()
 
-    /// Events that occurred during a call by the user, which is informed of them later.
+    /// Events that occurred during a call by the delegate and are delivered later.
     struct Untold: OptionSet {
         let rawValue: UInt8
         static let outputEnd = Untold(rawValue: 1)
@@ -50,7 +50,9 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.input.mayReadLess = client == nil
     }
 
-    /// Begins to connect to an address; the user is informed later of the success or failure.
+    /// Starts connecting to an address.
+    ///
+    /// The delegate is notified of the result.
     package init(to address: SocketAddress, on loop: SocketLoop) {
         self.socket = -1
         self.client = nil
@@ -75,9 +77,9 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Begins to watch a client's connection for events.
     package func open() { self.watch() }
 
-    /// Lets handlers of SwiftNIO serve a client's connection, of which nobody has heard yet.
+    /// Hands a new client connection to a SwiftNIO pipeline.
     ///
-    /// `configure`: Puts the handlers in place; the connection is closed when it throws.
+    /// `configure` adds the handlers. The connection is closed if it throws.
     package func serve(byHandlers configure: (any Channel) throws -> Void) { SocketChannel.serve(self, configure) }
 
     private func watch() {
@@ -86,7 +88,9 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         }
     }
 
-    /// Whether the connection that was being opened is open now; a failed one is closed.
+    /// Completes a pending connect and returns whether it succeeded.
+    ///
+    /// A failed connection is closed.
     private func isConnected(_ events: SocketEvents) -> Bool {
         guard !events.contains(.failed) else {
             self.fail(StreamSocket.takeError(self.socket) ?? ECONNRESET, "connect")
@@ -102,10 +106,10 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         return self.socket >= 0
     }
 
-    /// Sends the handshake's last ACK by itself, since no bytes have carried it.
+    /// Sends the TCP handshake's final ACK if no data has carried it.
     ///
-    /// The kernel would hold it back for 200 ms, which delays a backend that speaks first. `mayWait`: Whether to try again at the
-    /// end of this turn instead, since the user may still read the first bytes from its client.
+    /// The kernel would hold it for 200 ms, which delays a backend that speaks first. `mayWait` defers this to the end
+    /// of the loop iteration, since the client's first bytes may still arrive.
     private func endHandshake(mayWait: Bool) {
         guard self.output.owesAcknowledgement, !self.output.holdsHandshake, self.socket >= 0 else { return }
         guard !mayWait else { return self.loop.continueSoon(self) }
@@ -133,7 +137,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         if !self.untold.isEmpty { self.tell() }
     }
 
-    /// Reads the error of the socket, which no read would return soon, because no bytes are requested.
+    /// Fetches the socket's error when no read is pending that would return it.
     private func findError() {
         self.hasError = false
         guard self.socket >= 0, let code = StreamSocket.takeError(self.socket) else { return }
@@ -145,13 +149,13 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.untold = []
         if untold.contains(.outputEnd), self.socket >= 0 { self.user?.outputEnded() }
         if untold.contains(.room), self.socket >= 0 { self.user?.becameWritable() }
-        // If bytes are requested, the user learns of it by reading.
+        // A pending read reports the failure instead.
         if untold.contains(.outputBreak), self.socket >= 0, !self.input.isAwaited { self.user?.outputBroke() }
     }
 
     package override func loopEnded() { self.close() }
 
-    /// Informs the user of an event after its present call has returned.
+    /// Notifies the delegate after its current call has returned.
     func tellLater(_ what: Untold) {
         guard self.socket >= 0 else { return }
         self.untold.insert(what)
@@ -206,7 +210,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override var isUnreachable: Bool { self.socket >= 0 && StreamSocket.isUnanswered(self.socket) }
 
-    // MARK: The end
+    // MARK: Closing
 
     package override func endOutput() {
         assert(self.loop.isOnThread)
@@ -244,7 +248,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.loop.close(self.socket)
         self.socket = -1
         self.output.queue.removeAll()
-        // The user is informed at the end of this turn, after the calling function has returned.
+        // The delegate is notified at the end of this loop iteration, after the caller has returned.
         self.loop.keepForThisTurn(self)
     }
 

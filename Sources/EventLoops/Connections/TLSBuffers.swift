@@ -1,26 +1,27 @@
 import Glibc
 import NIOCore
 
-/// Gives the memory of the TLS library's two buffers back to the system while their connection is idle.
+/// Releases the memory of NIOSSL's two buffers while their connection is idle.
 ///
-/// swift-nio-ssl keeps a buffer for encrypted output and one for decrypted input as long as a connection lasts: 64 KiB or more after
-/// a large message. It has no call to free them, but it passes both along the pipeline. This type keeps a copy of each, and tells
-/// the kernel to drop the pages whose bytes nobody can read any more.
+/// NIOSSL keeps an encrypted output buffer and a decrypted input buffer for a connection's lifetime: 64 KiB or more
+/// after a large message. It cannot free them, but passes both along the pipeline. This type keeps a reference to each
+/// and uses `madvise` to drop the pages that are no longer read.
 ///
-/// A copy shares the library's memory, and keeps everybody from writing to it. So it is given up before the library is called;
-/// where it is not, the library takes new memory, and nothing is lost. Confined to its event loop.
+/// The reference is dropped before NIOSSL is called, to avoid a harmless copy-on-write. Confined to its event loop.
 final class TLSBuffers {
-    /// Nanoseconds between two checks whether the connection was used.
+    /// Nanoseconds between idle checks.
     private static let interval: UInt64 = 1_000_000_000
     private static let pageSize: Int = Int(getpagesize())
 
     /// One of the two buffers.
     private struct Side {
         var copy: ByteBuffer?
-        /// Whether it may have pages to give back; a new buffer may lie on pages that were used before.
+        /// Whether the buffer may have resident pages.
+        ///
+        /// Even a new one may reuse dirty pages.
         var hasPages = true
 
-        /// Keeps a copy of a buffer if that is worth while, and returns whether it is.
+        /// Keeps a reference to the buffer if it may have pages to release, and returns whether it did.
         mutating func note(_ buffer: ByteBuffer) -> Bool {
             guard buffer.writerIndex > (self.hasPages ? 0 : TLSBuffers.pageSize) else { return false }
             self.copy = buffer
@@ -28,7 +29,9 @@ final class TLSBuffers {
             return true
         }
 
-        /// Gives back the whole pages behind so many bytes; they read as zeros afterwards.
+        /// Releases the whole pages after the first `kept` bytes.
+        ///
+        /// They read as zeros afterwards.
         mutating func giveBack(keeping kept: Int) {
             self.copy.take()?.withVeryUnsafeBytes { bytes in
                 let (address, size) = (Int(bitPattern: bytes.baseAddress), TLSBuffers.pageSize)
@@ -42,27 +45,27 @@ final class TLSBuffers {
     private let socket: SocketConnection
     private var output = Side()
     private var input = Side()
-    /// Whether a buffer was noted since the last check.
+    /// Whether a buffer was tracked since the last check.
     private var wasUsed = false
-    /// The number of the next check; nil for none.
+    /// The timer of the next idle check, if any.
     private var alarm: UInt64?
 
-    /// `socket`: From now on only the TLS library may write to it.
+    /// From now on, only NIOSSL may write to `socket`.
     init(of socket: SocketConnection) { self.socket = socket }
 
-    /// The library is about to encrypt.
+    /// Called before NIOSSL encrypts.
     func willEncrypt() { self.output.copy = nil }
 
-    /// The library has written these bytes to the socket.
+    /// Called with the buffer that NIOSSL wrote to the socket.
     func encrypted(_ buffer: ByteBuffer) { if self.output.note(buffer) { self.checkLater() } }
 
-    /// The library is about to decrypt.
+    /// Called before NIOSSL decrypts.
     func willDecrypt() { self.input.copy = nil }
 
-    /// The library has delivered these bytes.
+    /// Called with the buffer that NIOSSL decrypted.
     func decrypted(_ buffer: ByteBuffer) { if self.input.note(buffer) { self.checkLater() } }
 
-    /// The connection is over.
+    /// Cancels the pending idle check.
     func end() { if let alarm = self.alarm.take() { self.socket.loop.removeAlarm(alarm) } }
 
     private func checkLater() {
@@ -74,7 +77,7 @@ final class TLSBuffers {
         self.alarm = self.socket.loop.setAlarm(at: NIODeadline.now().uptimeNanoseconds + Self.interval) { self.check() }
     }
 
-    /// Gives the pages back unless the connection was used since the last check, or has output that waits.
+    /// Releases the pages unless the connection was used since the last check or has queued output.
     func check() {
         self.end()
         // The socket's queue has slices of the output buffer.
@@ -83,7 +86,7 @@ final class TLSBuffers {
             return self.setAlarm()
         }
         self.output.giveBack(keeping: 0)
-        // The input that was delivered last may still wait somewhere, such as the beginning of a head.
+        // The last input, such as a partial request head, may still be referenced.
         self.input.giveBack(keeping: self.input.copy?.writerIndex ?? 0)
     }
 }

@@ -10,7 +10,7 @@ struct AlarmQueue {
         var deadline: NIODeadline
         var number: UInt64
 
-        /// Whether it is due before another; with equal times the task that was added first.
+        /// Orders entries by deadline, then by insertion.
         func isBefore(_ other: Place) -> Bool {
             self.deadline == other.deadline ? self.number < other.number : self.deadline < other.deadline
         }
@@ -27,7 +27,9 @@ struct AlarmQueue {
     /// When the next task is due at the earliest; nil when there is none.
     var next: NIODeadline? { self.tasks.isEmpty ? nil : self.heap.first?.deadline }
 
-    /// Adds a task; `number` must be higher than those of all earlier tasks.
+    /// Adds a task.
+    ///
+    /// `id` must be higher than all earlier ones.
     mutating func add(_ number: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
         self.tasks[number] = task
         self.heap.append(Place(deadline: deadline, number: number))

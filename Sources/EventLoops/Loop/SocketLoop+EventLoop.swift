@@ -3,13 +3,13 @@ package import NIOCore
 import NIOPosix
 
 extension SocketLoop: EventLoop {
-    /// Whether the caller is on the loop's thread, or that has ended.
+    /// Whether the caller is on the loop's thread, or the thread has exited.
     package var inEventLoop: Bool { self.isOnThread }
 
-    /// Does something on the thread, soon.
+    /// Runs a task on the loop's thread.
     package func execute(_ task: @escaping @Sendable () -> Void) { self.perform(task) }
 
-    /// Does something on the thread at a time.
+    /// Runs a task on the loop's thread at a deadline.
     @discardableResult
     package func scheduleTask<T>(deadline: NIODeadline, _ task: @escaping @Sendable () throws -> T) -> Scheduled<T> {
         let promise = self.makePromise(of: T.self)
@@ -25,7 +25,7 @@ extension SocketLoop: EventLoop {
         return Scheduled(promise: promise) { self.onThread { self.removeAlarm(number) } }
     }
 
-    /// Does something on the thread after a while.
+    /// Runs a task on the loop's thread after a delay.
     @discardableResult
     package func scheduleTask<T>(in delay: TimeAmount, _ task: @escaping @Sendable () throws -> T) -> Scheduled<T> {
         self.scheduleTask(deadline: .now() + delay, task)
@@ -36,7 +36,7 @@ extension SocketLoop: EventLoop {
 
     package func makeIterator() -> EventLoopIterator { EventLoopIterator([self]) }
 
-    /// Lets the thread end when it has done what it was asked to.
+    /// Stops the thread once its pending tasks have run.
     package func shutdownGracefully(queue: DispatchQueue, _ callback: @escaping @Sendable ((any Error)?) -> Void) {
         self.finish()
         self.threads.shutdownGracefully(queue: queue, callback)

@@ -6,17 +6,16 @@ import NIOPosix
 import Synchronization
 import Systemd
 
-/// An event loop of the data plane: sockets, tasks and timers on a thread of its own.
+/// The data plane's epoll-based event loop, which runs sockets, tasks and timers on a dedicated thread.
 ///
-/// SwiftNIO's event loops can only watch SwiftNIO's channels. For each UDP session a channel would cost 4 KB and a receive
-/// buffer, and would deliver datagrams one by one; for a TCP connection it costs more than all the rest of a short request. Here
-/// a UDP session costs a descriptor and some hundred bytes, one system call receives or sends all datagrams that are ready, and a
-/// connection is watched with one call. For other code this is a normal event loop with tasks, futures and timers (`+EventLoop`);
-/// code that needs a SwiftNIO channel uses ``SocketChannel``.
+/// SwiftNIO's loops can watch only channels. A channel per UDP session would cost 4 KB plus a receive buffer and
+/// deliver datagrams one by one, and a TCP channel costs more than all the rest of a short request. Here a UDP session
+/// costs a descriptor and a few hundred bytes, datagrams are batched per system call, and registering a connection
+/// takes one call. To other code this is a normal `EventLoop`; code that needs a channel uses ``SocketChannel``.
 package final class SocketLoop: @unchecked Sendable {
-    /// The most socket events in one turn of the loop.
+    /// The maximum number of socket events per iteration.
     private static let eventsMax = 256
-    /// The identifier of ``bell`` in the kernel's events.
+    /// The epoll user data that identifies ``wakeupFD``.
     private static let bellName = UInt64.max
     /// The value of ``thread`` after the thread has ended.
     private static let nobody = UInt.max
@@ -47,24 +46,24 @@ package final class SocketLoop: @unchecked Sendable {
     /// Tasks that were added on the loop's own thread.
     private var ownTasks = TurnList<() -> Void>()
     private var ended = TurnList<SocketSource>()
-    /// Sources with work left for the next turn, so that others need not wait for it.
+    /// Sources that yielded with work left for the next iteration.
     private var unfinished = TurnList<SocketSource>()
-    /// Sources that go on when the events of this turn are served.
+    /// Sources to resume after this iteration's events are handled.
     private var recalled = TurnList<SocketSource>()
     private var isServingEvents = false
     /// The receive buffers of all connections.
     let input = InputBuffers()
     let outbox = Outbox()
     private var isEnding = false
-    /// All that had come by this time has been read, so no deadline up to then can be late by the loop's own fault.
+    /// All input that arrived by this time has been read, so earlier timeouts cannot be caused by loop lag.
     private var servedTime = NIODeadline.uptimeNanoseconds(0)
-    /// The turns in a row in which the kernel had more events than fit, and when the first of them began.
+    /// The number of consecutive polls that filled the event array, and when the first began.
     private var fullTurns = (count: 0, since: NIODeadline.uptimeNanoseconds(0))
-    /// The number of events in the present turn.
+    /// The number of events in the current iteration.
     package private(set) var eventCount = 0
-    /// Called when all sockets of a turn have been read.
+    /// Called after an iteration has read all ready sockets.
     private let turnEnded: () -> Void
-    /// Whether it has no thread, and serves its sockets on that of another event loop.
+    /// Whether the loop has no thread and is polled from another event loop.
     private let isGuest: Bool
 
     private init(poller: CInt, bell: CInt, isGuest: Bool, turnEnded: @escaping () -> Void) {
@@ -86,8 +85,8 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// Creates a loop whose thread runs until `shutdownGracefully`.
     ///
-    /// `turnEnded`: Called on the thread when all sockets of a turn have been read. Throws `SystemFailure` when descriptors have
-    /// run out.
+    /// `iterationEnded` is called on that thread after each iteration's socket events. Throws `SystemFailure` if no
+    /// file descriptor is available.
     package static func start(turnEnded: @escaping () -> Void = {}) throws -> SocketLoop {
         let loop = try self.make(isGuest: false, turnEnded: turnEnded)
         loop.threads.start()
@@ -95,9 +94,10 @@ package final class SocketLoop: @unchecked Sendable {
         return loop
     }
 
-    /// Creates a loop without a thread, for connections that belong to code on an event loop of SwiftNIO.
+    /// Creates a loop without a thread, for connections owned by code on a SwiftNIO event loop.
     ///
-    /// It is created, used and served (``serve()``) on that loop's thread. Throws `SystemFailure` when descriptors have run out.
+    /// It must be created, used and polled (``pollOnce()``) on that loop's thread. Throws `SystemFailure` if no file
+    /// descriptor is available.
     package static func guest() throws -> SocketLoop {
         let loop = try self.make(isGuest: true) {}
         loop.thread.store(pthread_self(), ordering: .relaxed)
@@ -120,10 +120,9 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: Sockets, on the thread
 
-    /// Informs a source whenever its socket is readable, until the socket is closed; returns false when the kernel has no memory
-    /// for it.
+    /// Registers a socket for level-triggered read events; returns false if the kernel is out of memory.
     ///
-    /// `isShared`: Whether other loops or processes wait for the same datagrams, so that not all of them need to be woken.
+    /// `isShared` sets EPOLLEXCLUSIVE, for sockets that other loops or processes also wait on.
     package func watch(_ socket: CInt, for source: SocketSource, isShared: Bool = false) -> Bool {
         assert(self.isOnThread)
         let events = isShared ? CLINUX_READABLE | CLINUX_EXCLUSIVE : CLINUX_READABLE
@@ -131,11 +130,10 @@ package final class SocketLoop: @unchecked Sendable {
         return clinux_epoll_control(self.poller, CLINUX_WATCH, socket, &event) == 0
     }
 
-    /// Informs a source once of each change of its socket, until that is closed (edge-triggered); returns false when the kernel
-    /// has no memory for it.
+    /// Registers a socket for edge-triggered events; returns false if the kernel is out of memory.
     ///
-    /// The source must process each event completely, or remember it. `withRoom`: Whether free buffer space for writing is
-    /// reported too. `isKnown`: Whether the socket is already watched, so that only the kinds of events change.
+    /// The source must handle each event fully or remember it. `writable` adds EPOLLOUT. `isRegistered` modifies an
+    /// existing registration.
     func watchChanges(of socket: CInt, for source: SocketSource, withRoom: Bool, isKnown: Bool = false) -> Bool {
         assert(self.isOnThread)
         var events = CLINUX_CHANGES | CLINUX_READABLE | CLINUX_FINISHED | CLINUX_URGENT
@@ -159,14 +157,13 @@ package final class SocketLoop: @unchecked Sendable {
         _ = clinux_epoll_control(self.poller, CLINUX_UNWATCH, socket, &event)
     }
 
-    /// Keeps an ended source alive for the rest of the turn, whose events may still refer to it, and informs it when the turn has
-    /// ended.
+    /// Retains a closed source until the iteration ends, since pending events may refer to it, and then notifies it.
     package func keepForThisTurn(_ source: SocketSource) {
         assert(self.isOnThread)
         self.ended.append(source)
     }
 
-    /// Lets a source continue its work in the next turn, after all sources with events.
+    /// Resumes a source in the next iteration, after all sources with events.
     func continueNextTurn(_ source: SocketSource) {
         assert(self.isOnThread)
         guard !source.isUnfinished else { return }
@@ -174,8 +171,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.unfinished.append(source)
     }
 
-    /// Lets a source go on when the calls under way have returned: behind the events of this turn while these are served, which
-    /// saves a look for new ones, and else in the next turn.
+    /// Resumes a source after this iteration's events, which saves a poll, or else in the next iteration.
     package func continueSoon(_ source: SocketSource) {
         assert(self.isOnThread)
         guard self.isServingEvents else { return self.continueNextTurn(source) }
@@ -184,7 +180,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.recalled.append(source)
     }
 
-    /// Informs the ended sources that the turn is over; sources that end because of that are informed at once too.
+    /// Notifies closed sources that the iteration has ended, including any that close as a result.
     ///
     /// Must not be called by a source.
     package func endTurn() {
@@ -219,12 +215,10 @@ package final class SocketLoop: @unchecked Sendable {
             }
             return true
         }
-        // After the loop has ended the task is run here, so that nobody waits for it for ever; no other code of the loop runs at
-        // the same time.
+        // After shutdown, run the task inline so that no caller waits forever. No loop code runs concurrently.
         if !isTaken { task() }
     }
 
-    /// A new number for a scheduled task.
     func nextAlarmNumber() -> UInt64 { self.alarmNumber.wrappingAdd(1, ordering: .relaxed).newValue }
 
     /// Schedules a task; to be called on the loop's thread.
@@ -233,7 +227,9 @@ package final class SocketLoop: @unchecked Sendable {
         self.alarms.add(number, at: deadline, task)
     }
 
-    /// The same at nanoseconds of the monotonic clock, without a future; returns the task's number.
+    /// Schedules a task at a monotonic time in nanoseconds, without a future.
+    ///
+    /// Returns the timer's ID.
     package func setAlarm(at time: UInt64, _ task: @escaping () -> Void) -> UInt64 {
         let number = self.nextAlarmNumber()
         self.perform(number, at: .uptimeNanoseconds(time), task)
@@ -262,7 +258,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.closeOwn()
     }
 
-    /// Serves what is ready in a loop without a thread, and waits for nothing; returns whether there was an event.
+    /// Runs one non-blocking iteration of an embedded loop and returns whether there were events.
     ///
     /// Must not be called by a source.
     package func serve() -> Bool {
@@ -270,7 +266,9 @@ package final class SocketLoop: @unchecked Sendable {
         return self.eventCount > 0
     }
 
-    /// `waits`: Whether the thread sleeps while there is nothing to do.
+    /// Runs one iteration.
+    ///
+    /// If `waits`, the thread sleeps until there is work.
     private func serveTurn(waits: Bool) {
         self.serveSockets(waits: waits)
         self.performTasks()
@@ -309,7 +307,7 @@ package final class SocketLoop: @unchecked Sendable {
         self.turnEnded()
     }
 
-    /// Calls sources that have asked to go on, but for those that have asked again meanwhile.
+    /// Resumes sources, except those that have rescheduled themselves in the meantime.
     private func resume(_ sources: [SocketSource], now: UInt64) {
         for source in sources where !source.isUnfinished {
             source.becameReady([], now: now)
@@ -317,7 +315,9 @@ package final class SocketLoop: @unchecked Sendable {
         }
     }
 
-    /// Calls the sources that asked for it while events were served; what these ask for waits for the next turn.
+    /// Resumes the sources deferred during event handling.
+    ///
+    /// Further deferrals wait for the next iteration.
     private func serveRecalled(now: UInt64) {
         guard !self.recalled.isEmpty else { return }
         let recalled = self.recalled.take()
@@ -326,22 +326,21 @@ package final class SocketLoop: @unchecked Sendable {
         self.recalled.giveBack(recalled)
     }
 
-    /// Notes until when all that had come has been read, once the events of this turn are.
+    /// Advances ``drainedUntil`` after a poll that returned `count` events.
     ///
-    /// `count`: The number of events; negative after a signal, such as the one that lets a stopped process go on. Nothing was looked
-    /// at then, and what came during the stop is still waiting.
+    /// `count` is negative after a signal such as SIGCONT. Input that arrived during the stop is then still unread.
     private func noteServed(_ count: Int, since start: NIODeadline) {
         guard count >= 0 else { return }
         guard count == Self.eventsMax || self.fullTurns.count > 0 else { return self.servedTime = start }
         if self.fullTurns.count == 0 { self.fullTurns.since = start }
         self.fullTurns.count += 1
-        // The kernel tells of all sockets in turn. So under a load that fills every turn, deadlines are late, but are met.
+        // Epoll rotates through ready sockets, so timers fire late but are not starved under saturation.
         guard count < Self.eventsMax || self.fullTurns.count * Self.eventsMax > self.table.size else { return }
         self.servedTime = count < Self.eventsMax ? start : self.fullTurns.since
         self.fullTurns.count = 0
     }
 
-    /// The most rounds of tasks in one turn, so that sockets need not wait for tasks that keep adding new ones.
+    /// The maximum rounds of tasks per iteration, so that tasks that keep adding tasks cannot starve sockets.
     private static let taskRounds = 8
 
     /// Runs the waiting tasks; when the loop ends, all of them and those that they add.
@@ -367,8 +366,7 @@ package final class SocketLoop: @unchecked Sendable {
         }
     }
 
-    /// Runs the tasks that are due, behind all that came before their time: after a pause of the process, requests and answers that
-    /// came meanwhile are read before anybody's timeout is over.
+    /// Runs due timers only after earlier input has been read, so that a process stall causes no false timeouts.
     private func soundAlarms() {
         while let task = self.alarms.takeDue(now: self.servedTime) { task() }
     }

@@ -4,18 +4,18 @@ import CLinux
 ///
 /// A base class, like its own base ``TimedObject``, so that each event costs only one virtual call.
 open class SocketSource: TimedObject {
-    /// Whether it continues in the next turn; managed by the loop (``SocketLoop/continueNextTurn(_:)``).
+    /// Whether the loop has scheduled the source to resume.
     final var isUnfinished = false
 
-    /// Called on the loop's thread when the socket has an event, or when the source has asked to continue in this turn.
+    /// Called on the loop's thread when the socket has events or the source is resumed.
     ///
-    /// `events`: The socket's events; empty when the source continues its work. `now`: Nanoseconds of the monotonic clock.
+    /// `events` is empty on a resume. `now` is in monotonic nanoseconds.
     open func becameReady(_ events: SocketEvents, now: UInt64) {}
 
     /// The event loop is ending; no further events follow.
     open func loopEnded() {}
 
-    /// The turn has ended in which the source was passed to ``SocketLoop/keepForThisTurn(_:)``.
+    /// Called at the end of the iteration in which the source was passed to ``SocketLoop/retainForIteration(_:)``.
     open func turnEnded() {}
 }
 

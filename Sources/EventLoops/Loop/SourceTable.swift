@@ -36,7 +36,7 @@ struct SourceTable {
         return self.places[index].source
     }
 
-    /// A number that is at least that of the sources.
+    /// An upper bound on the number of sources.
     var size: Int { self.places.count }
 
     var sources: [SocketSource] { self.places.compactMap(\.source) }

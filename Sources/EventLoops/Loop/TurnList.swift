@@ -1,19 +1,21 @@
-/// What waits for its turn on an event loop: it is taken all at once, while more of the same comes.
+/// A double-buffered list of pending work, which is drained all at once while more is appended.
 ///
-/// The memory of a list that was worked off serves again, so a busy loop allocates none.
+/// Storage is recycled, so a busy loop does not allocate.
 struct TurnList<Element> {
-    /// Elements for which memory is kept at most.
+    /// The largest capacity that is kept for reuse.
     private static var keptMax: Int { 1_024 }
 
     private var waiting: [Element] = []
-    /// Empty, with room.
+    /// An empty array with reserved capacity.
     private var spare: [Element] = []
 
     var isEmpty: Bool { self.waiting.isEmpty }
 
     mutating func append(_ element: Element) { self.waiting.append(element) }
 
-    /// Takes all that waits, in its order; the list is to be given back.
+    /// Removes and returns all elements in order.
+    ///
+    /// The array should be recycled afterwards.
     mutating func take() -> [Element] {
         guard !self.waiting.isEmpty else { return [] }
         let taken = self.waiting
@@ -22,7 +24,7 @@ struct TurnList<Element> {
         return taken
     }
 
-    /// Keeps the memory of a list that was taken and is worked off.
+    /// Keeps a drained array's storage for reuse.
     mutating func giveBack(_ list: consuming [Element]) {
         guard 1...Self.keptMax ~= list.capacity else { return }
         list.removeAll(keepingCapacity: true)

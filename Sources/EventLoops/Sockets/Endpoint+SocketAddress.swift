@@ -19,7 +19,7 @@ extension Endpoint {
         }
     }
 
-    /// The value of an HTTP Host field for this endpoint.
+    /// The value of the HTTP `Host` header for this endpoint.
     package var hostField: String {
         if case .unix = self { "localhost" } else { self.text }
     }

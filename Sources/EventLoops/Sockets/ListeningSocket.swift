@@ -43,14 +43,13 @@ package struct ListeningSocket: Sendable {
         return ListeningSocket(descriptor: descriptor, localAddress: address, unlinkPath: nil, isInherited: true)
     }
 
-    /// Sets options that accepted connections inherit: small pieces are sent at once, and a silent client that is gone is noticed
-    /// after hours.
+    /// Sets TCP_NODELAY and SO_KEEPALIVE, which accepted connections inherit.
     private static func prepareConnections(of fd: CInt) {
         StreamSocket.sendAtOnce(fd)
         StreamSocket.noticeSilentEnd(fd)
     }
 
-    /// The most connections that the kernel may queue until the node accepts them; capped by net.core.somaxconn (4,096 on Linux).
+    /// The listen backlog, capped by net.core.somaxconn (4,096 on Linux).
     package static let backlog: CInt = 4_096
 
     /// Why a listener could not be opened.
@@ -133,16 +132,16 @@ package struct ListeningSocket: Sendable {
         return socket
     }
 
-    /// Calls bind(2), with its result and `errno`; an address that the host does not have yet, such as the floating one of keepalived,
-    /// is taken all the same: the socket gets connections as soon as the host has it.
+    /// Calls bind(2), retrying with IP_FREEBIND if the host does not have the address yet, as with a keepalived
+    /// floating IP.
     ///
-    /// `isAhead`: Becomes true for such an address.
+    /// Returns bind's result and leaves `errno` set. `isFreeBound` becomes true if the retry was needed.
     package static func bind(_ fd: CInt, to address: SocketAddress, isAhead: inout Bool) -> CInt {
         func bind() -> CInt { address.withSockAddr { Glibc.bind(fd, $0, socklen_t($1)) } }
         guard bind() != 0 else { return 0 }
         guard Glibc.errno == EADDRNOTAVAIL else { return -1 }
         var one: CInt = 1
-        // It holds for sockets of IPv6 too.
+        // IP_FREEBIND applies to IPv6 sockets too.
         guard setsockopt(fd, CInt(IPPROTO_IP), IP_FREEBIND, &one, socklen_t(MemoryLayout<CInt>.size)) == 0, bind() == 0
         else { return -1 }
         isAhead = true
@@ -160,10 +159,10 @@ package struct ListeningSocket: Sendable {
         if let path = self.unlinkPath { unlink(path) }
     }
 
-    /// The local address of a socket; nil if it is no IP address.
+    /// Returns a socket's local address, or nil if it is not an IP address.
     package static func boundAddress(of fd: CInt) -> SocketAddress? { self.address { getsockname(fd, $0, &$1) } }
 
-    /// The address of a connection's other end; nil if it is no IP address.
+    /// Returns a socket's peer address, or nil if it is not an IP address.
     static func peerAddress(of fd: CInt) -> SocketAddress? { self.address { getpeername(fd, $0, &$1) } }
 
     private static func address(

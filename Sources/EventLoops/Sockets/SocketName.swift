@@ -15,7 +15,7 @@ package struct SocketName: Hashable, BitwiseCopyable {
     /// The scope of an IPv6 address.
     var scope: UInt64 = 0
 
-    /// Creates it from the kernel's bytes.
+    /// Copies a raw `sockaddr`.
     package init(_ bytes: UnsafeRawPointer, count: Int) {
         self.init(UnsafeRawBufferPointer(start: bytes, count: count))
     }
@@ -26,7 +26,7 @@ package struct SocketName: Hashable, BitwiseCopyable {
         }
     }
 
-    /// The name that a call such as getsockname(2) tells; nil when it fails.
+    /// Reads the address from a call such as getsockname(2); returns nil if the call fails.
     init?(told call: (UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> CInt) {
         var length = socklen_t(Self.size)
         let result = withUnsafeMutableBytes(of: &self) { own in
@@ -35,7 +35,7 @@ package struct SocketName: Hashable, BitwiseCopyable {
         if result != 0 { return nil }
     }
 
-    /// Whether two names are the same, scope and port included.
+    /// Compares two addresses, including scope and port.
     package static func == (one: SocketName, other: SocketName) -> Bool {
         one.head == other.head && one.high == other.high && one.low == other.low && one.scope == other.scope
     }
@@ -51,13 +51,13 @@ package struct SocketName: Hashable, BitwiseCopyable {
         withUnsafeBytes(of: self) { $0.load(as: sa_family_t.self) } == sa_family_t(AF_INET6)
     }
 
-    /// Writes it in the kernel's format; returns its length.
+    /// Writes the address as a `sockaddr` and returns its length.
     package func write(to place: UnsafeMutableRawPointer) -> UInt32 {
         place.storeBytes(of: self, as: SocketName.self)
         return UInt32(self.length)
     }
 
-    /// Calls a closure with it in the kernel's format.
+    /// Calls `body` with the `sockaddr` bytes.
     package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         withUnsafeBytes(of: self) { body(UnsafeRawBufferPointer(rebasing: $0[..<self.length])) }
     }

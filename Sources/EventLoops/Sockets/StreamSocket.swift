@@ -5,10 +5,10 @@ package import NIOCore
 
 /// System calls for TCP and Unix stream sockets.
 package enum StreamSocket {
-    /// Begins to open a connection.
+    /// Starts connecting and returns a non-blocking socket, which becomes writable once connected.
     ///
-    /// Returns its non-blocking socket, which becomes writable when the connection is open. The last packet of its handshake waits
-    /// for the first bytes, which saves a packet and wakes the other end once less; ``delayAcknowledgements(of:_:)`` has to end that.
+    /// The handshake's final ACK is delayed to ride on the first data, which saves a packet and a wakeup of the peer.
+    /// The caller must end that with ``delayAcknowledgements(of:_:)``.
     static func connect(to address: SocketAddress) throws(IOError) -> CInt {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let socket = Glibc.socket(CInt(address.protocol.rawValue), type, 0)
@@ -50,7 +50,7 @@ package enum StreamSocket {
         throw IOError(errnoCode: errno, reason: "accept")
     }
 
-    /// The number of connections that wait in a listening socket; nil for a Unix socket, which does not tell.
+    /// Returns the length of a listening socket's accept queue, or nil for a Unix socket.
     package static func waitingConnections(in socket: CInt) -> Int? {
         // For a listening socket, Linux reports the length of the accept queue in this field.
         self.state(of: socket).map { Int($0.tcpi_unacked) }
@@ -61,7 +61,7 @@ package enum StreamSocket {
         self.state(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false
     }
 
-    /// What the kernel tells of a TCP socket (tcp(7), TCP_INFO); nil for other sockets.
+    /// Returns TCP_INFO (tcp(7)), or nil for other kinds of socket.
     private static func state(of socket: CInt) -> tcp_info? {
         var info = tcp_info()
         var length = socklen_t(MemoryLayout<tcp_info>.size)
@@ -74,15 +74,14 @@ package enum StreamSocket {
         _ = setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &one, socklen_t(MemoryLayout<CInt>.size))
     }
 
-    /// Disables Nagle's algorithm, so that small pieces are sent at once; returns false for a Unix socket, which never delays
-    /// them.
+    /// Disables Nagle's algorithm; returns false for a Unix socket, which never delays writes.
     @discardableResult
     static func sendAtOnce(_ socket: CInt) -> Bool {
         var one: CInt = 1
         return setsockopt(socket, CInt(IPPROTO_TCP), TCP_NODELAY, &one, socklen_t(MemoryLayout<CInt>.size)) == 0
     }
 
-    /// Lets acknowledgements wait for bytes to go with, or sends them at once again, one that waits included (tcp(7), TCP_QUICKACK).
+    /// Enables delayed ACKs, or disables them and sends any pending ACK (tcp(7), TCP_QUICKACK).
     static func delayAcknowledgements(of socket: CInt, _ areDelayed: Bool) {
         var isQuick: CInt = areDelayed ? 0 : 1
         _ = setsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &isQuick, socklen_t(MemoryLayout<CInt>.size))
@@ -113,7 +112,7 @@ package enum StreamSocket {
 
 /// An accepted connection that is not served yet.
 package struct AcceptedSocket: Sendable {
-    /// Its descriptor, which belongs to whoever serves it.
+    /// The descriptor, which the receiver of this value owns.
     package let socket: CInt
     /// The client's address; nil for a Unix socket.
     package let client: ProxyHeader.Place?
@@ -129,7 +128,7 @@ package struct AcceptedSocket: Sendable {
         self.init(socket: socket, client: ProxyHeader.Place(ListeningSocket.peerAddress(of: socket)))
     }
 
-    /// Whether it was already reset: then it has no remote address any more, like a Unix socket.
+    /// Whether the TCP connection was already reset, which leaves it without a peer address.
     package var isGone: Bool { self.client == nil && ListeningSocket.boundAddress(of: self.socket) != nil }
 }
 

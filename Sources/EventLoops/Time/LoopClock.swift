@@ -1,16 +1,16 @@
 import NIOCore
 
-/// The monotonic clock of an event loop: the system's, or one that only moves when it is set.
+/// An event loop's monotonic clock: the system clock or a manual one.
 package final class LoopClock {
-    /// The time of a clock that is set by hand; nil for the system's.
+    /// The time of a manual clock, or nil for the system clock.
     var shown: UInt64?
 
-    /// The system's clock, or one that is set to this time.
+    /// Creates a manual clock at the given time, or the system clock for nil.
     package init(showing nanoseconds: UInt64? = nil) { self.shown = nanoseconds }
 
     /// Nanoseconds since an arbitrary origin.
     package var now: UInt64 { self.shown ?? NIODeadline.now().uptimeNanoseconds }
 
-    /// Sets a clock that does not run by itself.
+    /// Sets the time of a manual clock.
     func move(to nanoseconds: UInt64) { self.shown = nanoseconds }
 }

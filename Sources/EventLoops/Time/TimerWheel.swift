@@ -13,7 +13,7 @@ package final class TimerWheel {
     /// The number of slots, a power of two; an object with a deadline beyond the horizon (10.2 s) is moved when its slot's time
     /// comes.
     static let slotCount: UInt64 = 1_024
-    /// Nanoseconds that the event loop has for its sockets between two wake-ups, at least.
+    /// The minimum nanoseconds between wake-ups, which leaves the event loop time for its sockets.
     private static let breath: UInt64 = 1_000_000
 
     private let eventLoop: any EventLoop
@@ -27,7 +27,7 @@ package final class TimerWheel {
     private var wakeTick: UInt64 = .max
     private var wakeUp: Scheduled<Void>?
 
-    /// A wheel without deadlines; `now`: where it begins, if not at the present time.
+    /// Creates an empty wheel that starts at `now`, or at the current time.
     package init(eventLoop: any EventLoop, clock: LoopClock = LoopClock(), now: UInt64? = nil) {
         self.eventLoop = eventLoop
         self.clock = clock
@@ -77,7 +77,7 @@ package final class TimerWheel {
     func advance(now: UInt64) {
         let nowTick = now / Self.tickNanoseconds
         guard nowTick > self.servedTick else { return }
-        // After a long pause each slot is visited once, not once a tick.
+        // After a long stall, visit each slot once rather than once per tick.
         var tick = max(self.servedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
         while tick <= nowTick {
             // Objects that are added while a slot is processed go into later slots, at most one revolution ahead. So they never
@@ -150,11 +150,11 @@ package final class TimerWheel {
 
     private func wake() {
         self.wakeUp = nil
-        // Deadlines that are set meanwhile need no wake-up of their own: the next one is known when all slots are served.
+        // Suppress wake-ups for deadlines set by callbacks. The next one is scheduled after all slots are processed.
         self.wakeTick = 0
         self.advance(now: self.clock.now)
         self.wakeTick = .max
-        // The event loop serves its sockets only when no task is due: one that is late would have another wake-up due at once.
+        // The event loop polls sockets only when no task is due, so back-to-back wake-ups would starve them.
         if let next = self.nextOccupiedTick() {
             self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.breath)
         }

@@ -8,11 +8,11 @@ import Testing
 @testable import EventLoops
 
 @Suite struct BodyReaderTests {
-    /// What a reader made of bytes that came in pieces.
+    /// The result of feeding split input to a reader.
     struct Reading: Equatable {
         var output: [UInt8] = []
         var results: [BodyReader.Result] = []
-        /// Bytes behind the end, or those that a failure left.
+        /// The bytes left after the end of the body or after a failure.
         var rest: [UInt8] = []
         var payload: UInt64 = 0
 
@@ -20,7 +20,7 @@ import Testing
         var text: String { String(decoding: self.output, as: UTF8.self) }
     }
 
-    /// Reads pieces as a connection does: what is left of one is put before the next.
+    /// Feeds slices as a connection does, prepending unconsumed bytes to the next.
     private func read(_ reader: BodyReader, _ pieces: [[UInt8]], as encoding: BodyReader.Encoding) -> Reading {
         var reader = reader
         var reading = Reading()
@@ -206,7 +206,7 @@ import Testing
     }
 }
 
-/// A random chunked body, with what must be made of it.
+/// A random chunked body and its expected output.
 private struct RandomChunks {
     var sent: [UInt8] = []
     var forwarded: [UInt8] = []
@@ -220,7 +220,7 @@ private struct RandomChunks {
             let zeros = String(repeating: "0", count: random.chance(20) ? random.below(5) : 0)
             let marks = random.chance(30) ? random.element([";a", ";a=b", ";q=\"x\\\"\ty\"", ";a;b;c"]) : ""
             self.sent += Array("\(zeros)\(digits)\(marks)\r\n".utf8) + data + [13, 10]
-            // A line that has to be written anew has small letters.
+            // Rewritten size lines use lowercase hexadecimal.
             let line = zeros.isEmpty && marks.isEmpty ? digits : digits.lowercased()
             self.forwarded += Array("\(line)\r\n".utf8) + data + [13, 10]
             self.payload += data

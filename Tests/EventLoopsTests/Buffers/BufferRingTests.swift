@@ -3,7 +3,7 @@ import Testing
 
 @testable import EventLoops
 
-@Suite("Buffers that are used in turn")
+@Suite("Buffer ring")
 struct BufferRingTests {
     private func fill(_ ring: inout BufferRing, _ text: String) -> (bytes: ByteBuffer, memory: UnsafeRawPointer?) {
         var buffer = ring.take()
@@ -14,21 +14,21 @@ struct BufferRingTests {
         return (buffer, memory)
     }
 
-    @Test("one buffer serves those whose bytes are sent at once")
+    @Test("one buffer is reused if its bytes are sent at once")
     func one() {
         var ring = BufferRing()
         let places = (0..<3).map { number in self.fill(&ring, "\(number)").memory }
         #expect(places[1] == places[0] && places[2] == places[0])
     }
 
-    @Test("bytes that somebody keeps stay as they are, and their memory is used again afterwards")
+    @Test("retained bytes are not overwritten, and their memory is reused afterwards")
     func kept() {
         var ring = BufferRing()
         var kept = (0..<100).map { number in self.fill(&ring, "\(number)").bytes }
         #expect(kept.map { String(buffer: $0) } == (0..<100).map { "\($0)" })
         let memory = Set(kept.suffix(64).map { $0.withUnsafeReadableBytes { $0.baseAddress } })
         kept = []
-        // Nothing is kept now, so the last buffer serves again and again.
+        // Nothing is retained now, so the last buffer is reused each time.
         for _ in 0..<3 { #expect(memory.contains(self.fill(&ring, "more").memory)) }
     }
 }

@@ -4,7 +4,7 @@ import Testing
 @testable import EventLoops
 
 @Suite struct PieceQueueTests {
-    /// The sizes of the pieces that buffers of these sizes become, with all bytes looked at.
+    /// Returns the chunk sizes produced for buffers of these sizes, and verifies their content.
     private func sizes(_ buffers: Int...) -> [Int] {
         var queue = PieceQueue()
         var all: [UInt8] = []

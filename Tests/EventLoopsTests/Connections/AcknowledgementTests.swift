@@ -6,7 +6,7 @@ import Testing
 
 @testable import EventLoops
 
-/// When the kernel acknowledges what has come on a connection.
+/// The timing of TCP ACKs.
 @Suite(.timeLimit(.minutes(3))) struct AcknowledgementTests {
     private static func acknowledgesAtOnce(_ socket: CInt) -> Bool {
         var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))

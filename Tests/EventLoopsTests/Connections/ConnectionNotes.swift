@@ -5,7 +5,7 @@ import NIOCore
 
 @testable import EventLoops
 
-/// A user of a connection that records all events, and reads when the test says so.
+/// A connection delegate that records all events and reads on request.
 final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
     enum Event: Equatable, Sendable {
         case connected
@@ -21,9 +21,9 @@ final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
     /// The events in their order.
     let events: AsyncStream<Event>
     private let continuation: AsyncStream<Event>.Continuation
-    /// Whether it always goes on reading.
+    /// Whether to request another read after each one.
     private let readsOn: Bool
-    /// The connection whose function is being called.
+    /// Whether a call to the connection is in progress.
     private var isCalling = false
 
     init(readsOn: Bool = true) {
@@ -71,9 +71,9 @@ final class ConnectionNotes: ConnectionUser, @unchecked Sendable {
     }
 }
 
-/// A connection on an event loop whose user records events.
+/// A connection on an event loop whose delegate records events.
 ///
-/// The test has the other end, and uses it by blocking calls.
+/// The test drives the peer with blocking calls.
 struct NotedConnection {
     let loop: SocketLoop
     let notes: ConnectionNotes

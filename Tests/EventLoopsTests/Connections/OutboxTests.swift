@@ -4,13 +4,13 @@ import Testing
 
 @testable import EventLoops
 
-/// Small writes that are held while an event loop serves its events.
+/// The batching of small writes while an event loop handles events.
 @Suite(.timeLimit(.minutes(3))) struct OutboxTests {
-    /// What a user may do behind a write that is held.
+    /// An operation that may follow a batched write.
     enum Sequel: CaseIterable, Sendable {
         case smallWrite, largeWrite, flushedWrite, close, closeWhenSent, endOutput, reset
 
-        /// The bytes that it sends.
+        /// The bytes that the operation sends.
         var bytes: [UInt8] {
             switch self {
             case .smallWrite, .flushedWrite: Array("more".utf8)
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    /// The bytes of a write that differs from those before and behind it.
+    /// Returns content that differs from that of the adjacent writes.
     private static func write(_ number: Int, count: Int) -> [UInt8] {
         (0..<count).map { UInt8(truncatingIfNeeded: $0 &+ 7 &* number) }
     }
@@ -78,7 +78,9 @@ import Testing
         }
     }
 
-    /// The writes fill the outbox several times; with a small buffer the kernel refuses some that were held, in whole or in part.
+    /// The writes fill the batch several times.
+    ///
+    /// With a small socket buffer, some are only partly accepted.
     @Test(arguments: [nil, 8_192] as [CInt?])
     func many_writes_arrive_whole_and_in_order(buffer: CInt?) async throws {
         let writes = (0..<60).map { Self.write($0, count: Outbox.writeMax - $0) }
@@ -120,7 +122,7 @@ private final class Step: SocketSource {
 }
 
 extension NotedConnection {
-    /// Calls functions of the connection in one turn of its loop, each step as an event of its own.
+    /// Runs each step as a separate event within one loop iteration.
     fileprivate func serve(_ steps: [@Sendable (SocketConnection) -> Void]) async throws {
         let (loop, notes) = (self.loop, self.notes)
         let served = loop.makePromise(of: Void.self)

@@ -8,9 +8,9 @@ import Testing
 
 @testable import EventLoops
 
-/// A connection as bytes, on a socket of TCP.
+/// Byte stream behavior on a TCP socket.
 @Suite(.timeLimit(.minutes(3))) struct SocketConnectionTests {
-    /// Bytes that repeat only after so many that no two buffers of a connection are alike.
+    /// A byte pattern with a period long enough that no two buffers of a connection are equal.
     private static let period = ByteBuffer(
         bytes: (0..<65_536).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }
     )
@@ -32,13 +32,13 @@ import Testing
             try await pair.call { $0.read() }
             #expect(await pair.events(until: .readEnded) == [.received("one"), .readEnded])
             pair.say("two")
-            // It comes by the kernel's word, and stays there.
+            // The kernel reports the data, but it stays unread.
             try await pair.call { _ in }
             shutdown(pair.peer, CInt(SHUT_WR))
             try await pair.call { $0.read() }
             let events = await pair.events(until: .readEnded)
             #expect(events.first == .received("two"))
-            // The end comes with the last bytes where it is known by then.
+            // EOF is delivered with the last bytes if it is known by then.
             if !events.contains(.inputEnded) {
                 try await pair.call { $0.read() }
                 #expect(await pair.events(until: .readEnded) == [.inputEnded, .readEnded])
@@ -68,7 +68,7 @@ import Testing
                 $0.send(bytes)
                 $0.enqueue(ByteBuffer(string: "end"))
                 $0.closeWhenSent()
-                // Nothing comes behind that.
+                // Later writes are discarded.
                 $0.send(ByteBuffer(string: "more"))
             }
             #expect(pair.hear(600_000) == Array(bytes.readableBytesView) + Array("end".utf8))
@@ -107,11 +107,11 @@ import Testing
         try await NotedConnection.run(readsOn: false) { pair in
             pair.say("answer")
             StreamSocket.resetOnClose(pair.peer)
-            // The descriptor stays, for the test's end to close.
+            // Keep the descriptor valid, since the test's cleanup closes it.
             let other = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
             dup2(other, pair.peer)
             close(other)
-            // Nobody reads, so the break itself is told.
+            // No read is pending, so the broken output is reported directly.
             #expect(await pair.events(until: .outputBroke) == [.outputBroke])
             try await pair.call { $0.read() }
             #expect(await pair.events(until: .readEnded) == [.received("answer"), .readEnded])

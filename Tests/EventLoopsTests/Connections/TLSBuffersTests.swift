@@ -5,19 +5,21 @@ import Testing
 
 @testable import EventLoops
 
-/// The pages of the TLS library's buffers; one that was given back reads as zeros.
+/// Releasing the pages of NIOSSL's buffers.
+///
+/// A released page reads as zeros.
 @Suite(.timeLimit(.minutes(3))) struct TLSBuffersTests {
     private static let size = 1 << 19
     private static let page = Int(getpagesize())
 
-    /// A buffer whose memory is all ones, and of which so many bytes count as written.
+    /// Returns a buffer filled with ones, with the writer index at `written`.
     private static func buffer(written: Int = size) -> ByteBuffer {
         var buffer = ByteBuffer(repeating: 1, count: Self.size)
         buffer.moveWriterIndex(to: written)
         return buffer
     }
 
-    /// The offsets from the first byte that was lost to the last.
+    /// Returns the range from the first zeroed byte to the last.
     private static func lost(of buffer: ByteBuffer) -> Range<Int> {
         buffer.withVeryUnsafeBytes { bytes in
             guard let first = bytes.firstIndex(of: 0), let last = bytes.lastIndex(of: 0) else { return 0..<0 }

@@ -31,7 +31,7 @@ import Testing
                 #expect(done == due.map(\.number))
             }
             #expect(queue.isEmpty == waiting.isEmpty)
-            // It may be woken too early for one that was cancelled, and never too late.
+            // A cancelled task may cause an early wake-up, but never a late one.
             let next = waiting.map { NIODeadline.uptimeNanoseconds($0.deadline) }.min()
             #expect(next == nil ? queue.next == nil : queue.next.map { $0 <= next ?? $0 } == true)
         }

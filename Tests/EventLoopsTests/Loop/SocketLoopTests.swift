@@ -37,7 +37,7 @@ import Testing
 
     @Test func what_came_while_the_loop_stood_still_is_read_before_any_deadline() async throws {
         let loop = try SocketLoop.start()
-        // More than one turn's events.
+        // More events than one poll returns.
         let sockets = (0..<600).map { _ in clinux_eventfd(0, CInt(O_CLOEXEC) | CInt(O_NONBLOCK)) }
         let sources = sockets.map { _ in CountingSource() }
         let seen = try await loop.flatSubmit {
@@ -68,7 +68,7 @@ import Testing
         let closed = CountingSource()
         #expect(try await loop.submit { loop.watchChanges(of: socket, for: closed, withRoom: false) }.get())
         try await loop.submit { loop.close(socket) }.get()
-        // Another one gets its descriptor, if nobody else is quicker.
+        // Another socket reuses the descriptor, unless a concurrent test takes it first.
         let other = CountingSource()
         var others: [CInt] = [-1, -1]
         #expect(socketpair(AF_UNIX, CInt(SOCK_STREAM.rawValue), 0, &others) == 0)
@@ -100,7 +100,7 @@ import Testing
     @Test func a_source_with_work_left_gets_one_share_of_each_turn() async throws {
         let turns = NIOLockedValueBox(0)
         let loop = try SocketLoop.start { turns.withLockedValue { $0 += 1 } }
-        // It always has something to tell, beside the work that is left.
+        // The socket is always readable, in addition to the source's remaining work.
         let socket = clinux_eventfd(1, CInt(O_CLOEXEC) | CInt(O_NONBLOCK))
         let source = BusySource(turns: turns, loop: loop) { $0.continueNextTurn($1) }
         #expect(try await loop.submit { loop.watch(socket, for: source) }.get())
@@ -119,20 +119,20 @@ import Testing
         #expect(try await loop.submit { loop.watch(socket, for: source) }.get())
         let seen = try await source.done.futureResult.get()
         try await loop.submit { loop.unwatch(socket) }.get()
-        // Each turn has an event, and what is asked for behind all events waits for the next turn.
+        // Each iteration has one event and one resume. A further deferral waits for the next iteration.
         #expect(seen == (0..<seen.count).map { seen[0] + $0 / 2 })
         try await loop.shutdownGracefully()
         close(socket)
     }
 }
 
-/// Never done with its work.
+/// A source that always has work left.
 private final class BusySource: SocketSource, @unchecked Sendable {
     let turns: NIOLockedValueBox<Int>
     let loop: SocketLoop
     let done: EventLoopPromise<[Int]>
     private let goOn: (SocketLoop, SocketSource) -> Void
-    /// The turns in which it was called.
+    /// The iterations in which the source was called.
     private var seen: [Int] = []
 
     init(turns: NIOLockedValueBox<Int>, loop: SocketLoop, goOn: @escaping (SocketLoop, SocketSource) -> Void) {
@@ -150,7 +150,7 @@ private final class BusySource: SocketSource, @unchecked Sendable {
     }
 }
 
-/// Counts what it is told.
+/// A source that counts its events.
 private final class CountingSource: SocketSource, @unchecked Sendable {
     private(set) var count = 0
     private(set) var hasEnded = false

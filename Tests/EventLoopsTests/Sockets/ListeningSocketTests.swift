@@ -62,7 +62,7 @@ import Testing
 
     @Test(arguments: ["192.0.2.1", "2001:db8::1"])
     func an_address_that_the_host_does_not_have_yet_is_taken(address: String) throws {
-        // These belong to nobody (RFC 5737, RFC 3849).
+        // Addresses reserved for documentation (RFC 5737, RFC 3849).
         let socket = try ListeningSocket.open(.ip(address, port: 0))
         #expect(socket.isAhead && socket.localAddress.ipAddress == address && socket.localAddress.port != 0)
         socket.close()
@@ -124,7 +124,7 @@ import Testing
         #expect(self.failure(of: .unix(long)) is ListeningSocket.Failure)
     }
 
-    // MARK: Texts
+    // MARK: Formatting
 
     @Test(arguments: [
         (Endpoint.ip("10.0.0.1", port: 80), "10.0.0.1:80"), (.ip("::1", port: 8080), "[::1]:8080"),

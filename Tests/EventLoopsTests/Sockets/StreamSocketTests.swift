@@ -42,7 +42,7 @@ import Testing
         for client in clients {
             #expect(listener.localAddress.withSockAddr { connect(client, $0, socklen_t($1)) } == 0)
         }
-        // A client's end of a handshake is over a moment before the listener's.
+        // The client completes the handshake slightly before the listener.
         while StreamSocket.waitingConnections(in: listener.descriptor) != 3 {
             try Task.checkCancellation()
             await Task.yield()

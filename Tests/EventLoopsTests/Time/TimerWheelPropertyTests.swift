@@ -6,7 +6,7 @@ import Testing
 
 @testable import EventLoops
 
-/// The wheel against a model that keeps every deadline in an array and looks at all of them at each step.
+/// Compares the timer wheel with a naive model that scans an array of deadlines.
 @Suite struct TimerWheelPropertyTests {
     private final class Entry: TimedObject {
         var onReached: ((UInt64) -> Void)?
@@ -22,13 +22,13 @@ import Testing
         #expect(run.faults == [])
     }
 
-    /// One random history.
+    /// One random sequence of operations.
     private final class Run {
         static let tick = TimerWheel.tickNanoseconds
 
         let wheel: TimerWheel
         let entries = (0..<24).map { _ in Entry() }
-        /// What the model knows of each entry: its deadline.
+        /// The model's deadline for each entry.
         var deadlines: [UInt64?]
         var now: UInt64
         var faults: [String] = []
@@ -57,7 +57,7 @@ import Testing
                 self.wheel.remove(self.entries[index])
             default:
                 self.drawReaction(&random)
-                // Mostly a tick or less, sometimes a pause longer than a whole turn.
+                // Usually a short step, and sometimes more than a full revolution.
                 self.advance(by: random.chance(95) ? UInt64(random.below(30_000_000)) : Self.delay(&random))
             }
         }
@@ -107,7 +107,7 @@ import Testing
             self.now += time
             self.wheel.advance(now: self.now)
             for (index, deadline) in self.deadlines.enumerated() {
-                // What is left must not be two ticks late.
+                // No pending deadline may be two ticks overdue.
                 if let deadline, self.now >= deadline + 2 * Self.tick {
                     self.faults.append("\(index) is late: \(self.now - deadline)")
                     self.deadlines[index] = nil

@@ -11,7 +11,7 @@ import Testing
     private static let tick = TimerWheel.tickNanoseconds
     private static let horizon = TimerWheel.slotCount * TimerWheel.tickNanoseconds
 
-    /// Notes when its deadline was reached, and may do something about it.
+    /// Records when its deadline fires and runs an optional callback.
     final class Entry: TimedObject {
         var reached: [UInt64] = []
         var then: ((Entry, UInt64) -> Void)?
@@ -134,7 +134,7 @@ import Testing
     @Test func callbacks_may_set_deadlines_anew() {
         let wheel = self.wheel()
         let entry = Entry()
-        // A whole turn away: the very slot that is being served.
+        // One full revolution ahead, which is the slot being processed.
         entry.then = { entry, now in wheel.set(entry, now: now, after: Self.horizon - Self.tick) }
         wheel.set(entry, now: 0, after: 0)
         wheel.advance(now: Self.tick)
@@ -208,7 +208,7 @@ import Testing
         #expect(isInTime == delays.map { _ in true })
     }
 
-    /// Notes that something can be read.
+    /// Signals when data is readable.
     private final class Reader: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
         private let promise: EventLoopPromise<Void>
