@@ -1,9 +1,11 @@
 import Synchronization
 
-/// Counts lost log text; several outputs that replace one another may share it.
+/// Counts dropped log output.
+///
+/// Outputs that replace one another may share an instance.
 package final class LogCounts: Sendable {
     package struct Losses: Sendable, Equatable {
-        /// Pieces of text that were dropped, each one line or more.
+        /// The number of dropped chunks, each of one or more lines.
         package var pieces: UInt64 = 0
         package var bytes: UInt64 = 0
         package var failures: UInt64 = 0
@@ -19,7 +21,7 @@ package final class LogCounts: Sendable {
 
     package init() {}
 
-    /// What was lost so far.
+    /// The totals so far.
     package var now: Losses { self.losses.withLock { $0 } }
 
     func dropped(pieces: Int, bytes: Int) {

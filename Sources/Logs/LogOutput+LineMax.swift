@@ -1,24 +1,26 @@
 import Glibc
 
 extension LogOutput.Place {
-    /// Bytes that readers take as one piece with their defaults; what is longer becomes several messages there, or none.
+    /// The default message size limits of log consumers, in bytes.
+    ///
+    /// Longer messages are split or dropped.
     private enum Taken {
-        /// rsyslog's `maxMessageSize`, without a message's length before it.
+        /// The default `maxMessageSize` of rsyslog, excluding the length prefix.
         static let syslog = 8_096
         /// A datagram over IPv4.
         static let datagram = 65_507
-        /// A pipe that others write to as well keeps so many together (PIPE_BUF of pipe(7)).
+        /// The atomic write size of a pipe with several writers (PIPE_BUF in pipe(7)).
         static let sharedPipe = 4_096
-        /// Container engines split what a program writes to its standard output.
+        /// Container engines split longer lines on standard output.
         static let output = 16_384
-        /// Fluent Bit gives a file up for good at a longer line.
+        /// Fluent Bit stops reading a file that has a longer line.
         static let file = 32_767
     }
 
-    /// The most bytes of a line for this place, its line feed included.
+    /// Returns the maximum line length for this destination, including the line feed.
     ///
-    /// - Parameter messageMax: What the configuration allows for a message; nil for what readers take with their defaults.
-    /// - Returns: So much that a message with its header is no longer.
+    /// - Parameter messageMax: The configured message size limit, or nil for the consumer's default.
+    /// - Returns: The length in bytes that keeps a message and its header within the limit.
     package func lineMax(_ messageMax: Int?) -> Int {
         switch self {
         case .syslog(let server, _):
@@ -30,7 +32,7 @@ extension LogOutput.Place {
         case .file(let path): return messageMax ?? (Self.isPipe(path) ? Taken.sharedPipe : Taken.file)
         case .descriptor(let descriptor):
             return messageMax ?? (Self.isSharedPipe(descriptor) ? Taken.sharedPipe : Taken.output)
-        // Each field of a message has a limit of its own there.
+        // The journal limits each field separately.
         case .journal: return .max
         }
     }

@@ -5,16 +5,20 @@ package final class LogOutput: Sendable {
         case file(String)
         /// A descriptor that the process was started with, such as standard output.
         case descriptor(CInt)
-        /// The journal's socket; each piece of text must be one message.
+        /// The journal's socket.
+        ///
+        /// Each write must be one message.
         case journal(String)
         /// A syslog server, which receives a message for each line; `hasSeverities`: whether lines begin with a severity such as
         /// `<4>`.
         case syslog(SyslogServer, hasSeverities: Bool = false)
     }
 
-    /// The time without any progress after which ``close()`` and ``written()`` stop waiting.
+    /// The time without progress after which ``close()`` and ``flush()`` stop waiting.
     private static let silenceMax = Duration.seconds(2)
-    /// The same while writing fails: a journal that is being restarted is back by then.
+    /// The corresponding timeout while writes fail.
+    ///
+    /// A restarting journal is back by then.
     private static let troubleMax = Duration.milliseconds(500)
     /// The longest time to wait for the last lines, or for the destination to open.
     private static let closingMax = Duration.seconds(5)
@@ -25,10 +29,10 @@ package final class LogOutput: Sendable {
     /// Creates an output, which opens its destination as soon as possible.
     ///
     /// - Parameters:
-    ///   - place: The destination.
-    ///   - bytesMax: The most bytes in the queue; beyond that the oldest lines are dropped.
-    ///   - counts: Counts what is lost.
-    ///   - gapNotice: Makes the line that informs readers how many pieces were dropped; nil to leave it out.
+    ///   - destination: Where to write.
+    ///   - bytesMax: The queue size, beyond which the oldest lines are dropped.
+    ///   - counts: The counters for dropped output.
+    ///   - gapNotice: Builds a line that reports the number of dropped chunks, or nil for none.
     package init(
         _ place: Place,
         bytesMax: Int,
@@ -71,15 +75,15 @@ package final class LogOutput: Sendable {
         self.thread.wake()
     }
 
-    /// Waits until the destination was opened, or that has failed.
+    /// Waits until the destination opens or fails to.
     ///
-    /// - Returns: Why it could not be; nil when it is open.
+    /// - Returns: An error message, or nil on success.
     package func opening() async -> String? {
         let end = ContinuousClock.now + Self.closingMax
         while true {
             if self.queue.isOpen { return nil }
             if let trouble = self.queue.trouble { return trouble }
-            guard ContinuousClock.now < end else { return "it takes longer than \(Self.closingMax)" }
+            guard ContinuousClock.now < end else { return "timed out after \(Self.closingMax)" }
             await Self.pause()
         }
     }
@@ -109,7 +113,7 @@ package final class LogOutput: Sendable {
         self.thread.wake()
     }
 
-    /// Waits a moment, even in a cancelled task: a node usually waits for its logs in one when it ends.
+    /// Sleeps briefly even if the task is cancelled, which it usually is when logs are flushed at shutdown.
     private static func pause() async {
         await Task { try? await Task.sleep(for: .milliseconds(2)) }.value
     }

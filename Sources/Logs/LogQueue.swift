@@ -11,7 +11,7 @@ final class LogQueue: Sendable {
     /// The next step for the writing thread.
     enum NextStep {
         case write([UInt8])
-        /// Write a notice that this many pieces were dropped before the next one.
+        /// Write a notice that this many chunks were dropped.
         case tellGap(Int)
         /// Close the destination, since no more text follows.
         case close
@@ -23,15 +23,15 @@ final class LogQueue: Sendable {
 
     private struct State {
         var waiting = WaitingText()
-        /// The unwritten bytes of the piece that is being written.
+        /// The unwritten bytes of the current chunk.
         var underWay = 0
-        /// The number of pieces dropped since the last notice.
+        /// The number of chunks dropped since the last notice.
         var gap = 0
         var isOpen = false
         /// Why nothing can be written; nil when there is no problem.
         var trouble: String?
         var isReopenWanted = false
-        /// Why a renamed file is still in use although a new one was requested; nil when it is not.
+        /// Why reopening the file after rotation failed, if it did.
         var reopenTrouble: String?
         var ending = Ending.no
     }
@@ -41,9 +41,9 @@ final class LogQueue: Sendable {
     private let counts: LogCounts
     private let state = Mutex(State())
 
-    /// An empty queue.
+    /// Creates an empty queue.
     ///
-    /// `tellsGaps`: Whether readers are informed where text was dropped.
+    /// If `reportsGaps`, a notice is logged where lines were dropped.
     init(bytesMax: Int, tellsGaps: Bool, counts: LogCounts) {
         self.bytesMax = bytesMax
         self.tellsGaps = tellsGaps
@@ -69,7 +69,7 @@ final class LogQueue: Sendable {
     /// Why nothing can be written; nil when it can.
     var trouble: String? { self.state.withLock { $0.trouble } }
 
-    /// Why a renamed file is still in use although a new one was requested; nil when it is not.
+    /// Why reopening the file after rotation failed, if it did.
     var reopenTrouble: String? { self.state.withLock { $0.reopenTrouble } }
 
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
@@ -94,12 +94,14 @@ final class LogQueue: Sendable {
 
     // MARK: For the thread that writes
 
-    /// Returns the next step; to be called when the last piece is finished.
+    /// Returns the next step.
+    ///
+    /// Call this when the previous chunk is finished.
     func next() -> NextStep {
         self.state.withLock { state in
             if self.tellsGaps, state.gap > 0, state.ending != .now {
                 defer { state.gap = 0 }
-                // The notice's length is not known yet; any number above 0 shows that a piece is being written.
+                // The notice's length is not known yet. Any positive number marks a write in progress.
                 state.underWay = 1
                 return .tellGap(state.gap)
             }
@@ -122,10 +124,10 @@ final class LogQueue: Sendable {
     /// Whether no more text is accepted.
     var isEnding: Bool { self.state.withLock { $0.ending != .no } }
 
-    /// Whether the queued text was given up.
+    /// Whether the queue was closed without flushing.
     var isGivenUp: Bool { self.state.withLock { $0.ending == .now } }
 
-    /// Notes that the destination is open, without a known problem.
+    /// Records that the destination is open and clears any error.
     func opened() {
         self.state.withLock { state in
             state.isOpen = true
@@ -134,7 +136,7 @@ final class LogQueue: Sendable {
         }
     }
 
-    /// Notes how much of the piece is left; a successful write also shows that the problem is over.
+    /// Records a successful write, which also clears any error.
     func progressed(unwritten: Int) {
         self.state.withLock { state in
             state.underWay = unwritten
@@ -142,7 +144,7 @@ final class LogQueue: Sendable {
         }
     }
 
-    /// Notes that nothing can be written now.
+    /// Records a failure to open or write.
     func failed(_ trouble: String, unwritten: Int) {
         self.counts.failed()
         let dropped = self.state.withLock { state -> [[UInt8]] in
@@ -153,13 +155,13 @@ final class LogQueue: Sendable {
         self.count(dropped)
     }
 
-    /// Notes that the file could not be opened again, so the former one stays in use.
+    /// Records that reopening failed and the old file stays in use.
     func keptFormerFile(_ trouble: String) {
         self.counts.failed()
         self.state.withLock { $0.reopenTrouble = trouble }
     }
 
-    /// Notes that the rest of the present piece was dropped.
+    /// Records that the rest of the current chunk was dropped.
     func droppedPiece(unwritten: Int) {
         self.counts.dropped(pieces: 1, bytes: unwritten)
         self.state.withLock { $0.underWay = 0 }
@@ -180,7 +182,7 @@ final class LogQueue: Sendable {
     }
 }
 
-/// A queue of pieces of text; taking the first one usually does not move the others.
+/// A FIFO queue of log chunks with amortized constant-time removal.
 struct WaitingText {
     private var pieces: [[UInt8]] = []
     private var first = 0
@@ -197,7 +199,7 @@ struct WaitingText {
         self.pieces[self.first] = []
         self.first += 1
         self.byteCount -= piece.count
-        // Usually the first piece is the only one. Otherwise the free entries are removed only when they are half of all.
+        // Compact only once half of the entries are consumed. Usually there is just one.
         if self.first * 2 >= self.pieces.count {
             self.pieces.removeFirst(self.first)
             self.first = 0

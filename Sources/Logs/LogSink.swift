@@ -21,7 +21,7 @@ protocol LogSink: AnyObject {
     /// Closes the destination, if this opened it.
     func close()
 
-    /// What an operator is told that did not work, when writing fails.
+    /// The prefix of the error message for a failed write.
     var failureSubject: String { get }
 }
 
@@ -38,7 +38,7 @@ enum SinkResult: Equatable {
     case busy
     /// Writing failed with this `errno`.
     case failed(CInt)
-    /// This piece cannot be written, while others can.
+    /// This chunk cannot be written, but others can.
     case refused
 }
 

@@ -22,9 +22,9 @@ final class LogThread: Sendable {
 
     private init() {
         self.bell = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        precondition(self.bell >= 0, "no descriptor for the logs: \(String(cString: strerror(errno)))")
+        precondition(self.bell >= 0, "cannot create log eventfd: \(String(cString: strerror(errno)))")
         let status = DetachedThread.start { self.run() }
-        precondition(status == 0, "no thread for the logs: \(String(cString: strerror(status)))")
+        precondition(status == 0, "cannot start log thread: \(String(cString: strerror(status)))")
     }
 
     /// Adds a destination to the thread.

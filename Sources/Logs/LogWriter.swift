@@ -1,16 +1,16 @@
-/// Writes the queued text of one destination, step by step, on the thread of all logs.
+/// Writes one destination's queue incrementally on the shared log thread.
 final class LogWriter {
     /// When the writer can continue.
     enum Step {
-        /// When there is new text.
+        /// Wait for new log lines.
         case rests
-        /// At once, after the other writers have had their turn.
+        /// Continue after the other writers have run.
         case goesOn
-        /// When this descriptor is writable.
+        /// Wait until this descriptor is writable.
         case awaits(CInt)
-        /// At this time, in nanoseconds.
+        /// Retry at this time, in nanoseconds.
         case pauses(UInt64)
-        /// Never: it has finished.
+        /// The writer has closed its destination.
         case isOver
     }
 
@@ -24,7 +24,7 @@ final class LogWriter {
     private let queue: LogQueue
     private let sink: any LogSink
     private let gapNotice: @Sendable (Int) -> [UInt8]
-    /// The piece that is being written; ``written`` counts its written bytes.
+    /// The chunk being written, of which ``written`` bytes are done.
     private var piece: [UInt8] = []
     private var written = 0
     /// Whether a line feed must be written before the rest.
@@ -32,7 +32,7 @@ final class LogWriter {
     private var hasFailed = false
     private var pauseEnd: UInt64 = 0
 
-    /// `gapNotice`: Makes the line which says that this many pieces were dropped.
+    /// `gapNotice` builds the line that reports a number of dropped chunks.
     init(queue: LogQueue, sink: any LogSink, gapNotice: @escaping @Sendable (Int) -> [UInt8]) {
         self.queue = queue
         self.sink = sink
@@ -123,7 +123,7 @@ final class LogWriter {
         return .pauses(self.pauseEnd)
     }
 
-    /// Decides how to continue in the middle of a piece after a failure.
+    /// Decides how to continue a partly written chunk after a failure.
     private func resume() {
         self.hasFailed = false
         let lineStart = self.piece[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
@@ -143,14 +143,14 @@ final class LogWriter {
         }
         do throws(LogFailure) {
             try self.sink.reopen()
-            // A line of which the former file has only a part is written completely to the new one.
+            // Rewrite a partly written line in full to the new file.
             self.written = self.piece[..<self.written].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
             self.needsLineEnd = false
             self.hasFailed = false
             self.pauseEnd = 0
             self.queue.opened()
         } catch {
-            self.queue.keptFormerFile("\(error); going on in the former file")
+            self.queue.keptFormerFile("\(error); still writing to the previous file")
         }
     }
 }

@@ -3,10 +3,10 @@ import Glibc
 package import Logging
 import Synchronization
 
-/// The node's own log.
+/// The node's diagnostic log, as opposed to its access log.
 ///
-/// Messages go to the journal with fields if standard error is connected to the journal, otherwise to standard error; and also to
-/// a syslog server if one is configured.
+/// Messages go to the journal with fields if standard error is connected to it, and otherwise to standard error. They
+/// also go to a syslog server if one is configured.
 package final class NodeLog: Sendable {
     package static let shared = NodeLog()
 
@@ -27,7 +27,7 @@ package final class NodeLog: Sendable {
     private struct Syslog {
         var server: SyslogServer
         var output: LogOutput
-        /// The most bytes of a line there.
+        /// The maximum line length for the server, in bytes.
         var lineMax: Int
     }
 
@@ -37,7 +37,9 @@ package final class NodeLog: Sendable {
         self.init(form, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.standardPath)
     }
 
-    /// Creates a log with this form of lines; `journal` is the path of the journal's socket.
+    /// Creates a log with the given line format.
+    ///
+    /// `journal` is the path of the journal's socket.
     init(_ form: NodeMessage.Form, standardError: LogOutput.Place, journal: String) {
         self.form = form
         let counts = self.counts
@@ -54,7 +56,7 @@ package final class NodeLog: Sendable {
             level: .warning,
             label: "apus",
             source: "Logs",
-            text: "log lines were dropped here, since nobody took them in time",
+            text: "log lines dropped: the destination was too slow",
             metadata: ["lines": "\(count)"]
         )
         return message.bytes(as: form)
@@ -66,11 +68,11 @@ package final class NodeLog: Sendable {
         set { self.threshold.withLock { $0 = newValue } }
     }
 
-    /// Sends messages to a syslog server too, from now on.
+    /// Also sends messages to a syslog server.
     ///
     /// - Parameters:
-    ///   - server: The server; nil for none.
-    ///   - messageMax: The most bytes of a message there; nil for what servers take with their defaults.
+    ///   - server: The server, or nil to stop.
+    ///   - messageMax: The maximum message size, or nil for the usual server default.
     package func use(_ server: SyslogServer?, messageMax: Int? = nil) {
         let former = self.syslog.withLock { $0 }
         let new = server.map { server in

@@ -2,19 +2,19 @@ import Base
 import Glibc
 import Logging
 
-/// One message of the node, which can be converted to each form of log lines.
+/// A diagnostic log message, which can be rendered in each log format.
 struct NodeMessage {
     /// The most bytes of a field's value in the journal; it accepts more, but no message of a node needs that.
     private static let journalValueMax = 4_096
 
     var level: Logger.Level
     var label: String
-    /// The module that it comes from.
+    /// The module that logged the message.
     var source: String
     var text: String
     var metadata: Logger.Metadata
 
-    /// The forms of log lines, by where they are read.
+    /// The line formats, by destination.
     enum Form: Sendable {
         /// A file, or input of a program: the time and all fields come before the message.
         case file
@@ -26,9 +26,9 @@ struct NodeMessage {
         case syslog
     }
 
-    /// The message as one piece for a ``LogOutput``.
+    /// Renders the message for a ``LogOutput``.
     ///
-    /// `lineMax`: The most bytes that the line may have, its line feed included; the journal has limits of its own.
+    /// `lineMax` is the maximum length including the line feed. The journal has separate limits.
     func bytes(as form: Form, lineMax: Int = .max) -> [UInt8] {
         switch form {
         case .file: Array((self.plain(lineMax - 1, \.fileLine) + "\n").utf8)
@@ -38,7 +38,7 @@ struct NodeMessage {
         }
     }
 
-    /// The message in a line of `sizeMax` bytes at most: where it would be longer, its longest texts are shortened.
+    /// Renders a line of at most `sizeMax` bytes, truncating the longest values first.
     private func plain(_ sizeMax: Int, _ line: (Self) -> String) -> String {
         let whole = PlainText.of(line(self))
         guard whole.utf8.count > sizeMax else { return whole }
@@ -48,7 +48,7 @@ struct NodeMessage {
         var short = self
         short.text = PlainText.of(self.text, bytesMax: most)
         short.metadata = self.metadata.mapValues { .string(PlainText.of("\($0)", bytesMax: most)) }
-        // Names of fields are not shortened, and a text may have been counted that this line has not.
+        // The line may still be too long: field names are not truncated, and this format may omit a counted value.
         return PlainText.of(line(short), bytesMax: sizeMax)
     }
 
@@ -87,7 +87,7 @@ struct NodeMessage {
         return "\(self.briefLine)\(level) time=\(Self.now(as: "%H:%M:%S"))"
     }
 
-    /// The message with its fields, for readers who know its time and node.
+    /// The message and its fields, without the time and node name.
     var briefLine: String {
         var rest = self.metadata
         // A person at a terminal knows which node it is.

@@ -3,7 +3,7 @@ import Glibc
 package import Logging
 import Synchronization
 
-/// Keeps the latest messages that an operator may act on, for people who look at the node's status and not at its log.
+/// Keeps the latest notable log messages for the node's status.
 package final class RecentMessages: Sendable {
     package struct Message: Sendable, Equatable {
         /// When it was logged, in seconds since 1970.
@@ -14,7 +14,7 @@ package final class RecentMessages: Sendable {
     }
 
     static let countMax = 30
-    /// Bytes of a message's text, at most.
+    /// The maximum length of a message in bytes.
     private static let sizeMax = 512
     /// The least severe level that is kept; lower ones are for debugging.
     private static let level = Logger.Level.notice

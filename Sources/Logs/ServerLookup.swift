@@ -2,12 +2,12 @@ import Base
 import Glibc
 import Synchronization
 
-/// Looks up a host on another thread, since name servers may take long.
+/// Resolves a host name on a separate thread, since DNS can be slow.
 final class ServerLookup: Sendable {
     /// The state of the look-up.
     enum Result: Sendable {
         case underWay
-        /// In the order in which to try them.
+        /// The addresses in order of preference.
         case found([SocketAddressBytes])
         case failed(String)
     }
@@ -45,7 +45,9 @@ final class ServerLookup: Sendable {
         self.state.withLock { if case .found? = $0 { $0 = nil } }
     }
 
-    /// Looks up the host again, since nobody answers there; the present addresses count until there are others.
+    /// Resolves the host again after all addresses failed.
+    ///
+    /// The current addresses stay in use until then.
     func renew() {
         guard !self.isRenewing.exchange(true, ordering: .relaxed) else { return }
         let status = DetachedThread.start {

@@ -46,7 +46,7 @@ struct SyslogForm {
         return Array("\(message.count) ".utf8) + message
     }
 
-    /// What stands before the text in a message.
+    /// Returns the syslog header that precedes the text.
     private mutating func header(severity: Int) -> String {
         let (tag, process) = (self.server.tag, getpid())
         let priority = "<\(self.server.facility * 8 + severity)>"

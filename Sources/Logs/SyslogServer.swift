@@ -11,15 +11,12 @@ package struct SyslogServer: Sendable, Equatable {
 
     package var address: Address
     package var facility: Int
-    /// The program's name.
+    /// The program name in each message.
     package var tag: String
 
-    /// A server.
+    /// Creates the settings.
     ///
-    /// - Parameters:
-    ///   - address: The server's address.
-    ///   - facility: The number of the syslog facility.
-    ///   - tag: The program's name.
+    /// `facility` is the numeric syslog facility.
     package init(_ address: Address, facility: Int, tag: String) {
         self.address = address
         self.facility = facility

@@ -1,9 +1,9 @@
 import Base
 import Glibc
 
-/// Sends log lines to a syslog server, each as one message.
+/// Sends log lines to a syslog server, one message per line.
 ///
-/// Of a server with several addresses these are tried in turn, from the one on that last took a message (RFC 6724, 2).
+/// Multiple addresses are tried in order, starting with the last one that worked (RFC 6724 section 2).
 final class SyslogSink: LogSink {
     private let server: SyslogServer
     private var form: SyslogForm
@@ -12,19 +12,19 @@ final class SyslogSink: LogSink {
     private var addresses: [SocketAddressBytes] = []
     /// The address in use, or to be tried next.
     private var place = 0
-    /// The addresses that were tried since one has last worked.
+    /// The number of addresses tried since the last success.
     private var tried = 0
     private var isConnecting = false
     /// The unsent rest of a message over TCP, and the length of its line.
     private var rest: (message: ArraySlice<UInt8>, line: Int)?
     private var unsure = UnsureDatagrams()
 
-    /// A sink for a server.
+    /// Creates a sink.
     ///
     /// - Parameters:
-    ///   - server: The server.
-    ///   - hasSeverities: Whether lines begin with their severity; otherwise such a beginning is part of the text.
-    ///   - addresses: The server's, where they need not be looked up.
+    ///   - server: The syslog server.
+    ///   - hasSeverities: Whether lines start with a severity prefix; otherwise such a prefix is plain text.
+    ///   - addresses: The server's addresses, if they need no lookup.
     init(_ server: SyslogServer, hasSeverities: Bool, at addresses: [SocketAddressBytes]? = nil) {
         self.server = server
         self.form = SyslogForm(server, hasSeverities: hasSeverities)
@@ -69,7 +69,9 @@ final class SyslogSink: LogSink {
         }
     }
 
-    /// Opens a socket to the next address that has not been tried; returns 0, or why there is none.
+    /// Opens a socket to the next untried address.
+    ///
+    /// Returns 0 or an errno.
     private func openNext() -> CInt {
         var code = EHOSTUNREACH
         while self.tried < self.addresses.count {
@@ -90,7 +92,7 @@ final class SyslogSink: LogSink {
             var repetitions: CInt = 1
             setsockopt(socket, CInt(IPPROTO_TCP), TCP_SYNCNT, &repetitions, socklen_t(MemoryLayout<CInt>.size))
         }
-        // A socket for datagrams is connected too, so that the kernel tells when nobody listens there.
+        // Connect UDP sockets too, so that the kernel reports an unreachable port.
         guard address.connect(socket) == 0 || errno == EINPROGRESS else {
             let code = errno
             Glibc.close(socket)

@@ -1,17 +1,16 @@
-/// Messages that were sent as datagrams while it is not known whether anybody listens at the address: if the kernel reports with a
-/// later one that nobody does, they are sent to the next address.
+/// Keeps recently sent syslog datagrams, to resend them to the next address if the port turns out to be unreachable.
 struct UnsureDatagrams {
-    /// How long the refusal of a first datagram may take.
+    /// How long the ICMP error for a first datagram may take.
     private static let patience = Duration.seconds(1)
     /// The most messages that are kept.
     private static let countMax = 256
 
     private var messages: [[UInt8]] = []
-    /// How many of them were sent to the present address.
+    /// The number of messages sent to the current address.
     private var sentCount = 0
     private var since = ContinuousClock.now
 
-    /// From now on the datagrams go to another address.
+    /// Restarts for a new address.
     mutating func begin() { (self.sentCount, self.since) = (0, .now) }
 
     /// The next message to send again.
@@ -21,7 +20,7 @@ struct UnsureDatagrams {
 
     /// Notes a message that was just sent for the first time.
     mutating func keep(_ message: [UInt8]) {
-        // Who has listened for a while has all but perhaps the last one.
+        // Without an error for this long, the earlier messages are assumed delivered.
         if .now - self.since > Self.patience || self.messages.count >= Self.countMax { self.messages = [] }
         self.messages.append(message)
         self.sentCount = self.messages.count

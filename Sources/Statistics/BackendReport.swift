@@ -1,38 +1,40 @@
 package import Base
 
-/// A backend of a pool.
+/// The status and statistics of one backend.
 ///
-/// A further fact is a property here, and one line for each output: `NodeReport+Packing` (other members), `PoolReport+JSON` in
-/// `Control` (the admin API), `Metrics` in `Node`, and `pools.js` in `Page`.
+/// A new property needs one line in each output: `NodeReport+Packing` (other members), `PoolReport+JSON` in `Control`
+/// (admin API), `Metrics` in `Node` and `pools.js` in `Dashboard`.
 package struct BackendReport: Sendable, Equatable {
-    /// Unique in its pool.
+    /// The name, which is unique within the pool.
     package var name = ""
-    /// The entry of the configuration that stands for this and other addresses; commands about it are for all of them.
+    /// The configuration entry that expanded to this and other backends.
+    ///
+    /// Commands that name it apply to all of them.
     package var entry: String?
-    /// As configured; of an entry's backend the address that it has there.
+    /// The configured address, or the resolved one for a backend expanded from an entry.
     package var address = ""
     package var zone: String?
     package var state = State.draining
-    /// nil unless it is down.
+    /// The reason and duration if the backend is down.
     @Boxed package var down: Down?
-    /// The weight in force, 0 to 256: an operator's or else the configured one.
+    /// The effective weight, 0 to 256: the override or else the configured weight.
     package var weight = 0
     package var configuredWeight = 0
-    /// The part of its weight that it gets while it warms up, in per cent.
+    /// The percentage of its weight that the backend gets during slow start.
     package var warmth = 100
     @Boxed package var weightDecision: StandingDecision<Int>?
-    /// Whether it gets no new work.
+    /// An operator's override of whether the backend is draining.
     @Boxed package var drainDecision: StandingDecision<Bool>?
-    /// Whether it serves the sessions that it has although it gets nothing new.
+    /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsSessions = false
-    /// The sessions that came in the last minute or two, where it gets nothing new; nil for none.
+    /// The sticky sessions seen in the last minute or two, if the backend receives no new ones.
     @Boxed package var sessions: SessionCount?
-    /// When it last answered a request without an error of its own or passed a check, in seconds since 1970.
+    /// When the backend last served a request successfully or passed a health check, in Unix seconds.
     package var lastSuccess: Int?
-    /// Each attempt counts.
+    /// The traffic, counting each attempt.
     package var traffic = Tally()
 
-    // MARK: Only of the node that is asked
+    // MARK: Local node only
 
     package var inFlight = InFlight()
     package var counts = Counts()
@@ -40,24 +42,24 @@ package struct BackendReport: Sendable, Equatable {
     /// When a drain ends the sessions and streams that are left, in seconds since 1970; nil for never.
     package var sessionsEnd: Int?
 
-    // MARK: Only in the sum of several members
+    // MARK: Cluster totals only
 
-    /// Members that see it in another state.
+    /// The members that see the backend in a different state.
     package var elsewhere: [StateElsewhere]?
 
     package init() {}
 
     package enum State: String, Sendable, Codable, CaseIterable {
         case up = "up"
-        /// Its health check failed, live traffic ejected it, or its host name has no address.
+        /// The backend failed its health check, was ejected or does not resolve.
         case down = "down"
-        /// Its first health check has not ended.
+        /// The first health check has not finished.
         case unchecked = "unchecked"
-        /// It gets no new work and finishes the old.
+        /// The backend finishes its requests and receives no new ones.
         case draining = "draining"
     }
 
-    /// Why a backend is down, in words, and for how long.
+    /// Why and for how long a backend has been down.
     package struct Down: Sendable, Equatable, Codable {
         package var reason: String
         package var seconds: Double
@@ -70,7 +72,7 @@ package struct BackendReport: Sendable, Equatable {
         }
     }
 
-    /// Exchanges in flight: of this node, and of all members, this node included.
+    /// The requests in flight on this node and in the whole cluster.
     package struct InFlight: Sendable, Equatable, Codable {
         package var local = 0
         package var cluster = 0
@@ -83,15 +85,15 @@ package struct BackendReport: Sendable, Equatable {
         }
     }
 
-    /// What was counted since the node started.
+    /// Counters since the node started.
     package struct Counts: Sendable, Equatable {
         /// Requests sent, repeated attempts included.
         package var requests = 0
-        /// Refused or broken connections, late or invalid answers, 5xx.
+        /// Refused or broken connections, timeouts, invalid responses and 5xx statuses.
         package var failures = 0
         package var connects = 0
         package var connectFailures = 0
-        /// Requests that were sent again, here or elsewhere, after an attempt here failed.
+        /// Requests retried on any backend after an attempt on this one failed.
         package var retries = 0
         package var ejections = 0
         package var checkSuccesses = 0
@@ -100,13 +102,13 @@ package struct BackendReport: Sendable, Equatable {
         package init() {}
     }
 
-    /// What an operator decided and has not taken back.
+    /// An operator override that is in effect.
     package struct StandingDecision<Value: Codable & Sendable & Equatable>: Sendable, Equatable {
-        /// nil in what other members report: there, weight and state show it.
+        /// The overriding value; nil in other members' reports, where weight and state reflect it.
         package var value: Value?
-        /// The name of the node on which it was made.
+        /// The node on which the override was set.
         package var origin = ""
-        /// Seconds until it ends by itself; nil for never.
+        /// Seconds until the override expires, or nil for never.
         package var expiresSeconds: Double?
 
         package init() {}
@@ -118,7 +120,7 @@ package struct BackendReport: Sendable, Equatable {
         }
     }
 
-    /// How one member sees a backend that others see otherwise.
+    /// One member's differing view of a backend's state.
     package struct StateElsewhere: Sendable, Codable, Equatable {
         package var member: String
         package var state: State
@@ -128,7 +130,7 @@ package struct BackendReport: Sendable, Equatable {
     }
 }
 
-// Facts in the form in which members exchange them and `/v1/cluster` shows them.
+// Accessors for the format that members exchange and `/v1/cluster` returns.
 extension BackendReport {
     package var reason: String? {
         get { down?.reason }
@@ -141,7 +143,7 @@ extension BackendReport {
         set { down?.seconds = Double(newValue) }
     }
 
-    /// The decision by which it gets no new work.
+    /// The drain override, if it drains the backend.
     package var drainInForce: StandingDecision<Bool>? {
         get { drainDecision?.value == false ? nil : drainDecision }
         set { drainDecision = newValue }

@@ -1,4 +1,4 @@
-/// The course of the traffic of one subject, such as a pool.
+/// The traffic time series of one subject, such as a pool.
 package struct TrafficCourse: Sendable, Equatable {
     /// The traffic during one step.
     package struct Point: Sendable, Equatable {
@@ -18,7 +18,7 @@ package struct TrafficCourse: Sendable, Equatable {
     package var pool: String?
     /// The backend; nil for the whole pool.
     package var backend: String?
-    /// Its steps, the oldest first.
+    /// The data points, oldest first.
     package var points: [Point] = []
 
     package init(_ subject: TallySubject) {
@@ -27,14 +27,14 @@ package struct TrafficCourse: Sendable, Equatable {
     }
 }
 
-/// The courses of several subjects, which can be summed up over nodes.
+/// The time series of several subjects, which can be summed across nodes.
 package struct Courses: Sendable, Equatable {
-    /// One course for each subject.
+    /// One time series per subject.
     package var list: [TrafficCourse] = []
 
     package init() {}
 
-    /// Adds the courses of another node, step by step.
+    /// Adds another node's time series point by point.
     package mutating func add(_ other: Courses) {
         for course in other.list {
             guard let index = list.firstIndex(where: { $0.pool == course.pool && $0.backend == course.backend }) else {

@@ -1,36 +1,38 @@
-/// The traffic of a node during the last 15 minutes, in steps of five seconds.
+/// A node's traffic over the last 15 minutes, in five-second steps.
 ///
-/// A step is kept as few bytes: a thousand backends take some 8 KB, and those without traffic none. Steps have the same numbers on
-/// all nodes, by the wall clock, so that those of several can be added.
+/// Steps are packed: a thousand backends take about 8 KB, and idle ones take nothing. They are numbered by the wall
+/// clock, so the steps of different nodes can be summed.
 package struct History: Sendable {
-    /// Seconds of a step.
+    /// The length of a step in seconds.
     package static let stepSeconds = 5
     package static let stepsMax = 180
 
-    /// The number of the last step that is over at a time, in milliseconds since 1970.
+    /// Returns the last complete step at a Unix time in milliseconds.
     ///
-    /// It is 0 where none is over, since a host without a clock of its own begins there.
+    /// Returns 0 if none is complete, as on a host that boots without a real-time clock.
     package static func lastStep(at milliseconds: UInt64) -> UInt64 {
         max(1, milliseconds / (UInt64(stepSeconds) * 1_000)) - 1
     }
 
-    /// By how many steps one clock is ahead of another, in milliseconds since 1970.
+    /// Returns how many steps clock `other` is ahead of `own`, both in Unix milliseconds.
     ///
-    /// Steps end when the clocks say so. Each counts as the step of the other clock during which it ends, or ended up to a second
-    /// before, so that it has been noted when the other one is over.
+    /// A step maps to the other clock's step in which it ends, or ended up to a second earlier. It is therefore
+    /// recorded by the time that step is complete.
     package static func steps(from own: UInt64, to other: UInt64) -> Int64 {
         let difference = Double(other) - Double(own) - 1_000
         return Int64((difference / Double(stepSeconds * 1_000)).rounded(.up))
     }
 
-    /// The steps in a row that have a subject.
+    /// The consecutive steps during which a subject exists.
     private struct Stay: Sendable {
-        /// What steps call it; later stays have higher numbers.
+        /// The ID by which steps refer to the lifetime.
+        ///
+        /// Later lifetimes have higher IDs.
         let number: Int
-        /// Of its subject.
+        /// The subject's hash.
         let hash: Int
         let first: UInt64
-        /// The first step without it; `UInt64.max` while it lasts.
+        /// The first step without the subject, or `UInt64.max` while it exists.
         var end = UInt64.max
     }
 
@@ -41,12 +43,12 @@ package struct History: Sendable {
     }
 
     private var steps: [Step] = []
-    /// In the order of their numbers.
+    /// Sorted by ID.
     private var stays: [Stay] = []
     private var nextStay = 0
-    /// The subjects of the stays of the node and of pools, by the stays' numbers.
+    /// The node and pool subjects, by lifetime ID.
     private var heads: [Int: TallySubject] = [:]
-    /// The subjects that were noted last, and the numbers of their stays.
+    /// The most recent subjects and their lifetime IDs.
     private var present: (subjects: SubjectList, stays: [Int])?
 
     package init() {}
@@ -61,10 +63,10 @@ package struct History: Sendable {
     ///
     /// - Parameters:
     ///   - tallies: The traffic per minute.
-    ///   - subjects: The subjects of the tallies, in the same order.
-    ///   - number: The step's number; a step that exists already is not changed.
+    ///   - subjects: The subject of each element of `tallies`.
+    ///   - number: The step's number; an existing step is left unchanged.
     package mutating func add(_ tallies: some Sequence<Tally>, of subjects: SubjectList, step number: UInt64) {
-        // Steps of the future would stay for ever after the wall clock was set back.
+        // Remove future steps after the wall clock was set back.
         if let last, last > number { removeSteps(after: number) }
         guard last != number else { return }
         if steps.count >= Self.stepsMax { steps.removeFirst(steps.count - Self.stepsMax + 1) }
@@ -76,7 +78,9 @@ package struct History: Sendable {
         removeStays { $0.end <= oldest }
     }
 
-    /// Ends the stays of subjects that are gone, and begins those of new ones; returns the numbers of all that are there.
+    /// Ends the lifetimes of removed subjects and starts those of new ones.
+    ///
+    /// Returns the IDs of all current ones.
     private mutating func note(_ subjects: SubjectList, at step: UInt64) -> [Int] {
         var lasting = [Int: Int](minimumCapacity: subjects.recorded)
         for index in stays.indices where stays[index].end == .max { lasting[stays[index].hash] = index }
@@ -104,13 +108,13 @@ package struct History: Sendable {
         stays.removeAll(where: isOver)
     }
 
-    /// The courses of the node and each of its pools, or that of one backend.
+    /// Returns the time series of the node and its pools, or of one backend.
     ///
     /// - Parameters:
-    ///   - backend: The backend; nil for node and pools.
-    ///   - number: The last step that is known already.
-    ///   - shift: How many steps later they count, for a node with another clock.
-    /// - Returns: The steps after that one.
+    ///   - backend: The backend, or nil for the node and its pools.
+    ///   - number: The last step that the caller already has.
+    ///   - shift: The offset added to step numbers to compensate for clock skew.
+    /// - Returns: The steps after `number`.
     package func courses(of backend: TallySubject?, after number: UInt64, shift: Int64 = 0) -> Courses {
         let hash = backend?.hashValue
         let wanted = stays.compactMap { stay in
@@ -138,10 +142,10 @@ package struct History: Sendable {
     }
 }
 
-/// The tallies of a step that have any traffic, in the order of their stays.
+/// The nonzero counters of one step, sorted by lifetime ID.
 private struct TallyRow: Packable {
     var entries: [(stay: Int, tally: Tally)] = []
-    /// Nothing is read behind this stay.
+    /// Decoding stops after this lifetime ID.
     var lastWanted = Int.max
 
     mutating func pack(_ packer: inout Packer) {

@@ -1,42 +1,42 @@
 package struct ListenerReport: Sendable, Equatable, Codable {
     package var name = ""
-    /// Where it listens, as bound.
+    /// The bound address.
     package var address = ""
     /// `http`, `tcp` or `udp`.
     package var kind = ""
     /// Whether clients speak TLS.
     package var isSecure = false
-    /// Its connections: those accepted count as requests, refused ones and such without an answer as failures.
+    /// Connection counters: accepted connections count as requests, and rejected or unanswered ones as failures.
     package var traffic = Tally()
-    /// Its limits on clients, in words.
+    /// A description of the listener's client limits.
     package var limit: String?
     package var routes: [RouteReport] = []
-    /// Requests since the start, by the versions of HTTP that any came in; nil before the first.
+    /// Requests since startup by HTTP version; nil before the first request.
     package var versions: [VersionCount]?
 
-    // MARK: Only of the node that is asked
+    // MARK: Local node only
 
-    /// Client connections, or sessions of UDP, open now.
+    /// The open client connections or UDP sessions.
     package var connections = 0
-    /// Those of them that carry another protocol, such as a WebSocket's.
+    /// The open connections that were upgraded, for example to WebSocket.
     package var tunnels = 0
     package var accepted = 0
     package var acceptFailures = 0
-    /// Own answers and aborts before a pool was known, by reason.
+    /// Local error responses and aborts before a pool was chosen, by reason.
     package var reasons: [String: Int] = [:]
-    /// Redirects and fixed answers of routes, by status code.
+    /// Redirects and fixed responses from routes, by status code.
     package var answers: [String: Int] = [:]
     /// TLS handshakes that were completed; nil for a listener without certificates.
     package var handshakes: Int?
     /// TLS handshakes that failed, by reason.
     package var handshakeFailures: [String: Int] = [:]
-    /// Packets of HTTP/3, by what became of them.
+    /// HTTP/3 packets by outcome.
     package var packets: [String: Int] = [:]
-    /// Until when authorities' lists of revoked certificates are good, in seconds since 1970, by the authorities' names.
+    /// The expiry of each CA's CRLs in Unix seconds, by CA name.
     package var listEnds: [String: Int] = [:]
-    /// Connections that are passed on as they come, by backend; empty unless the listener is of protocol tcp.
+    /// The proxied connections by backend; empty unless this is a TCP listener.
     package var streams: [Streams] = []
-    /// nil unless the listener is of protocol udp.
+    /// Nil unless this is a UDP listener.
     package var datagrams: Datagrams?
 
     package init() {}
@@ -62,27 +62,27 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package struct Streams: Sendable, Equatable {
         package var pool = ""
         package var backend = ""
-        /// Connections now.
+        /// Currently open connections.
         package var open = 0
-        /// Connections so far.
+        /// Connections since startup.
         package var total = 0
-        /// Bytes of clients.
+        /// Bytes received from clients.
         package var received = 0
-        /// Bytes of the backend.
+        /// Bytes sent from the backend to clients.
         package var sent = 0
 
         package init() {}
     }
 
-    /// Datagrams that passed, and what became of others and of sessions.
+    /// A UDP listener's datagram and session counters.
     package struct Datagrams: Sendable, Equatable {
-        /// By direction: `in` from clients, `out` from backends.
+        /// Forwarded datagrams by direction: `in` from clients, `out` from backends.
         package var passed: [String: Int] = [:]
-        /// Their bytes, by direction.
+        /// Forwarded bytes by direction.
         package var bytes: [String: Int] = [:]
         /// Datagrams that were lost, by reason.
         package var losses: [String: Int] = [:]
-        /// Sessions that are over, by reason.
+        /// Ended sessions by reason.
         package var ends: [String: Int] = [:]
 
         package init() {}
@@ -90,15 +90,17 @@ package struct ListenerReport: Sendable, Equatable, Codable {
 }
 
 package struct RouteReport: Sendable, Equatable, Codable {
-    /// What it matches, in words.
+    /// A description of the route's match conditions.
     package var match = ""
-    /// Where it leads, in words.
+    /// A description of the route's target.
     package var target = ""
-    /// Its rate limit, in words.
+    /// A description of the route's rate limit.
     package var limit: String?
-    /// Requests that it matched; nothing else is counted.
+    /// The matched requests.
+    ///
+    /// The other counters are unused.
     package var traffic = Tally()
-    /// Requests that it matched since the last reload, at the node that is asked; nil after the last route that matched any.
+    /// Requests matched on the local node since the last reload; nil for routes after the last one with a match.
     package var requests: Int?
 
     package init() {}

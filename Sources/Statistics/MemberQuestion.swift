@@ -1,20 +1,24 @@
-/// A question by which one node asks another for its numbers.
+/// A request for another member's statistics.
 package struct MemberQuestion: Packable, Sendable, Equatable {
     package enum Content: UInt8, Sendable {
-        /// ``NodeNumbers``.
+        /// Requests a ``NodeReport``.
         case numbers = 1
-        /// ``Courses``.
+        /// Requests a ``Courses``.
         case courses = 2
     }
 
-    /// What is wanted; 0, or what only a later release knows, is nothing.
+    /// The raw content code.
+    ///
+    /// 0 and unknown codes request nothing.
     private var code: UInt8 = 0
-    /// The pool of the backend whose course is wanted; nil for those of the node and of all pools.
+    /// The pool of the requested backend, or nil for the time series of the node and all pools.
     package var pool: String?
     package var backend: String?
-    /// The last step of the course that is known.
+    /// The last step that the requester already has.
     package var after: UInt64 = 0
-    /// The wall clock of who asks, in milliseconds since 1970; 0 from an earlier release.
+    /// The requester's clock in Unix milliseconds.
+    ///
+    /// Earlier releases send 0.
     private var clock: UInt64 = 0
 
     package init() {}
@@ -27,13 +31,13 @@ package struct MemberQuestion: Packable, Sendable, Equatable {
         self.clock = clock
     }
 
-    /// How many steps further the clock of who asks is than this one, in milliseconds since 1970.
+    /// Returns how many steps the requester's clock is ahead of `now`, in Unix milliseconds.
     package func stepsAhead(of now: UInt64) -> Int64 {
         guard clock > 0 else { return 0 }
         return History.steps(from: now, to: clock)
     }
 
-    /// What is wanted; nil for what this release does not know.
+    /// The requested content, or nil if this release does not know the code.
     package var content: Content? { Content(rawValue: code) }
 
     package mutating func pack(_ packer: inout Packer) {

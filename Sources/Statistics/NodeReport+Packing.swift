@@ -1,6 +1,8 @@
 import Base
 
-/// The form in which members exchange reports. What a later release adds comes last in its list.
+/// The wire format of reports between members.
+///
+/// New fields must be appended.
 
 extension NodeReport: Packable {
     package mutating func pack(_ packer: inout Packer) {
@@ -46,7 +48,7 @@ extension BackendReport: Packable {
 }
 
 extension BackendReport.StandingDecision: Packable {
-    /// An end in 0 seconds stands for none.
+    /// An expiry of 0 seconds encodes "never".
     package mutating func pack(_ packer: inout Packer) {
         packer.text(&origin)
         var seconds = expiresSeconds.map { max(1, UInt64(clamping: $0)) } ?? 0
@@ -103,7 +105,7 @@ extension OriginFault: Packable {
 }
 
 extension LoggedMessage: Packable {
-    /// Who logged it is known by who sends it.
+    /// The member name is not packed, since the sender is known.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&time)
         packer.text(&level)

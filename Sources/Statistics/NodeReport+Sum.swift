@@ -1,10 +1,10 @@
 extension NodeReport {
-    /// Messages that are kept of all members together.
+    /// The maximum number of log messages in a cluster report.
     private static let messagesMax = 50
     /// Seconds within which all members have noticed an event.
     private static let eventSeconds: Int64 = 30
 
-    /// Makes the report of one member that to which those of others are added.
+    /// Prepares one member's report as the base to which the others are added.
     package mutating func begin(as member: String) {
         for index in messages.indices { messages[index].member = member }
         for pool in pools.indices {
@@ -14,7 +14,7 @@ extension NodeReport {
         }
     }
 
-    /// Adds the report of another member, whose configuration may be another one.
+    /// Adds the report of another member, whose configuration may differ.
     package mutating func add(_ other: NodeReport, of member: String) {
         traffic += other.traffic
         merge(&pools, other.pools, by: \.name) { $0.add($1, of: member) }
@@ -23,7 +23,7 @@ extension NodeReport {
             guard own.expiry != new.expiry else { return }
             own.elsewhere = (own.elsewhere ?? []) + [.init(member: member, expiry: new.expiry)]
         }
-        // Engines of several hosts may have the same containers.
+        // Several hosts may report errors for the same container.
         let known = Set(faults)
         faults += other.faults.filter { !known.contains($0) }
         for message in other.messages { add(message, of: member) }
@@ -31,7 +31,7 @@ extension NodeReport {
         messages.removeFirst(max(0, messages.count - Self.messagesMax))
     }
 
-    /// Adds a message of another member; what several log about one event is one message.
+    /// Adds another member's log message, merging messages about the same event.
     private mutating func add(_ message: LoggedMessage, of member: String) {
         let same = messages.lastIndex { known in
             abs(known.time - message.time) <= Self.eventSeconds && known.text == message.text
@@ -77,9 +77,9 @@ extension ListenerReport {
     }
 }
 
-/// Adds elements to those of the same name, and others at the end.
+/// Merges elements with the same name and appends the rest.
 ///
-/// Members of a cluster mostly have the same lists, so a look at the same index comes before the search.
+/// Members usually have identical lists, so the same index is tried before a lookup.
 private func merge<Element, Name: Hashable>(
     _ own: inout [Element],
     _ others: [Element],

@@ -1,37 +1,37 @@
-/// All that a node reports of itself and its traffic, or a cluster as the sum of its members.
+/// The status and traffic statistics of a node, or their sum over a cluster.
 ///
-/// The data plane fills it. The admin API, the metrics, `apus top` and the page are made of it, and what members exchange. Facts
-/// under "only of the node that is asked" do not leave it: other members know nothing of them.
+/// The data plane fills it in for the admin API, metrics, `apus top`, the dashboard and other members. Properties under
+/// "Local node only" are not sent to other members.
 package struct NodeReport: Sendable, Equatable {
     package var traffic = Tally()
-    /// In the configuration's order.
+    /// The pools in configuration order.
     package var pools: [PoolReport] = []
-    /// In the configuration's order.
+    /// The listeners in configuration order.
     package var listeners: [ListenerReport] = []
-    /// Those in use, of listeners and of pools.
+    /// The certificates used by listeners and pools.
     package var certificates: [CertificateInUse] = []
     /// The last messages of the node's log, the oldest first.
     package var messages: [LoggedMessage] = []
-    /// What is wrong with what others than the configuration file add.
+    /// The problems in configuration from sources other than the file.
     package var faults: [OriginFault] = []
 
-    // MARK: Only of the node that is asked
+    // MARK: Local node only
 
-    /// Whether it should receive traffic.
+    /// Whether the node is ready for traffic.
     package var isReady = false
-    /// Exchanges under way.
+    /// The number of requests in flight.
     package var inFlight = 0
     /// Bytes of access log lines that had to be dropped.
     package var accessLogDroppedBytes = 0
     /// Writes of the access log that failed.
     package var accessLogFailures = 0
-    /// Messages of the node that were lost because nobody read them in time.
+    /// Diagnostic log lines dropped because the destination was too slow.
     package var droppedLogLines = 0
-    /// Values of requests that were too costly for a route's expression, and so did not match.
+    /// Regex matches that exceeded their budget and were treated as no match.
     package var expressionsGivenUp = 0
     /// Spans that a collector received.
     package var exportedSpans = 0
-    /// Spans that no collector has, by reason.
+    /// Spans that were not exported, by reason.
     package var lostSpans: [String: Int] = [:]
 
     package init() {}
@@ -39,14 +39,14 @@ package struct NodeReport: Sendable, Equatable {
     package init(pools: [PoolReport]) { self.pools = pools }
 }
 
-/// A certificate that a node shows to clients or backends.
+/// A certificate that a node presents to clients or backends.
 package struct CertificateInUse: Sendable, Equatable, Codable {
-    /// Who shows it: `listener NAME` or `pool NAME`.
+    /// The certificate's user: `listener NAME` or `pool NAME`.
     package var user = ""
     package var file = ""
-    /// Until when it is valid, in seconds since 1970.
+    /// The expiry in Unix seconds.
     package var expiry = 0
-    /// Members that have another one there, which ends at another time.
+    /// The members whose certificate has a different expiry.
     package var elsewhere: [ExpiryElsewhere]?
 
     private enum CodingKeys: String, CodingKey { case user, file, expiry, elsewhere }
@@ -67,13 +67,13 @@ package struct CertificateInUse: Sendable, Equatable, Codable {
     }
 }
 
-/// What is wrong with something that adds to the configuration from outside of its file, such as a container.
+/// An error or warning in configuration from an external source, such as a container.
 package struct OriginFault: Sendable, Hashable, Codable {
     /// Such as `container shop-web-1`.
     package var origin = ""
-    /// `error`, or `warning` where its routes are served all the same.
+    /// `error`, or `warning` if the source's routes are still served.
     package var level = ""
-    /// What is wrong, where, and how to mend it.
+    /// The message, including location and remedy.
     package var text = ""
 
     private enum CodingKeys: String, CodingKey { case origin, level, text }

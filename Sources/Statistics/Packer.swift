@@ -1,27 +1,29 @@
 /// A value that a ``Packer`` writes and reads.
 package protocol Packable {
-    /// An empty one, to be read into.
+    /// Creates an empty value to decode into.
     init()
 
-    /// Hands all that it has to the packer, always in the same order; what a later release adds comes last.
+    /// Passes all fields to the packer in a fixed order.
+    ///
+    /// New fields must be appended.
     mutating func pack(_ packer: inout Packer)
 }
 
-/// Turns values into bytes, and bytes into values, by one description for both.
+/// A binary codec that uses one `pack` method for both encoding and decoding.
 ///
-/// Lists are made of records that begin with their length. So a reader skips what a later release has added to a record, and finds
-/// its own defaults where an earlier one wrote less. It never traps, and allocates no more than the bytes can hold.
+/// List elements are length-prefixed, so a reader skips fields added by a later release and keeps defaults for those
+/// that an earlier one omitted. Decoding never traps, and its allocations are bounded by the input size.
 @usableFromInline
 package struct Packer: Sendable {
-    /// What was written so far, or what is read.
+    /// The output so far, or the input.
     package private(set) var bytes: [UInt8]
-    /// Whether values are read; else they are written.
+    /// Whether the packer decodes rather than encodes.
     package let isReading: Bool
-    /// Whether the bytes read made no sense.
+    /// Whether the input was invalid.
     package private(set) var isBroken = false
-    /// Where reading goes on.
+    /// The offset of the next byte to read.
     private(set) var position: Int
-    /// Where the record ends that is being read.
+    /// The end offset of the record being read.
     private var end: Int
 
     init(_ bytes: [UInt8], isReading: Bool, position: Int = 0) {
@@ -37,30 +39,32 @@ package struct Packer: Sendable {
         return packer.bytes
     }
 
-    /// The value that bytes stand for; nil when they make no sense.
+    /// Decodes a value; returns nil if the bytes are malformed.
     package static func value<Value: Packable>(_ type: Value.Type, in bytes: [UInt8]) -> Value? {
         var value = Value()
         return read(bytes, into: &value) ? value : nil
     }
 
-    /// Reads bytes into a value that is there.
+    /// Decodes into an existing value.
     ///
-    /// - Returns: Whether they make sense.
+    /// - Returns: Whether the bytes were valid.
     static func read(_ bytes: [UInt8], into value: inout some Packable) -> Bool {
         var packer = Packer(bytes, isReading: true)
         value.pack(&packer)
         return !packer.isBroken
     }
 
-    /// Notes that the bytes make no sense; all that is still to be read stays as it is.
+    /// Marks the input as malformed.
+    ///
+    /// Remaining fields keep their values.
     package mutating func fail() {
         isBroken = true
         position = end
     }
 
-    /// A whole number: 7 bits a byte, the lowest first.
+    /// Packs an integer as a little-endian base-128 varint.
     ///
-    /// It is inlined, since the generic conversions cost more than all the rest.
+    /// Inlined because the generic conversions would dominate the cost.
     @inlinable
     package mutating func number<Number: FixedWidthInteger>(_ value: inout Number) {
         if let read = wideNumber(UInt64(clamping: value)) { value = Number(clamping: read) }
@@ -91,7 +95,7 @@ package struct Packer: Sendable {
         return nil
     }
 
-    /// A whole number that may be missing; 0 is.
+    /// Packs an optional integer; nil is encoded as 0, so 0 decodes as nil.
     package mutating func number(_ value: inout Int?) {
         var number = value ?? 0
         self.number(&number)
@@ -104,7 +108,9 @@ package struct Packer: Sendable {
         value = number != 0
     }
 
-    /// A text; what is no UTF-8 in it is replaced.
+    /// Packs a string.
+    ///
+    /// Invalid UTF-8 is replaced when decoding.
     package mutating func text(_ value: inout String) {
         var length = value.utf8.count
         guard isReading else {
@@ -119,7 +125,7 @@ package struct Packer: Sendable {
         position += length
     }
 
-    /// Bytes of any kind.
+    /// Packs raw bytes.
     package mutating func data(_ value: inout [UInt8]) {
         var length = value.count
         guard isReading else {
@@ -140,28 +146,32 @@ package struct Packer: Sendable {
         values = records.map(\.text)
     }
 
-    /// A text that may be missing; an empty one is.
+    /// Packs an optional string.
+    ///
+    /// An empty string decodes as nil.
     package mutating func text(_ value: inout String?) {
         var text = value ?? ""
         self.text(&text)
         value = text.isEmpty ? nil : text
     }
 
-    /// A value by its name; one that only a later release knows is read as `unknown`.
+    /// Packs an enum by its raw value.
+    ///
+    /// Unrecognized values decode as `unknown`.
     package mutating func name<Value: RawRepresentable<String>>(_ value: inout Value, unknown: Value) {
         var name = value.rawValue
         text(&name)
         value = Value(rawValue: name) ?? unknown
     }
 
-    /// A value that may be missing.
+    /// Packs an optional value.
     package mutating func optional<Value: Packable>(_ value: inout Value?) {
         var list = value.map { [$0] } ?? []
         self.list(&list)
         value = list.first
     }
 
-    /// Records of one kind.
+    /// Packs an array of length-prefixed records.
     package mutating func list<Element: Packable>(_ list: inout [Element]) {
         var count = list.count
         guard isReading else {
@@ -181,10 +191,10 @@ package struct Packer: Sendable {
         }
     }
 
-    /// Bytes of a record's length.
+    /// The size of a record's length prefix in bytes.
     private static let lengthSize = 4
 
-    /// Something that begins with its length.
+    /// Packs one length-prefixed record.
     private mutating func record(_ body: (inout Packer) -> Void) {
         guard isReading else {
             let mark = bytes.count
@@ -207,14 +217,14 @@ package struct Packer: Sendable {
     }
 }
 
-/// An element of a list of texts.
+/// Wraps a string as a list element.
 private struct PackedText: Packable {
     var text = ""
 
     mutating func pack(_ packer: inout Packer) { packer.text(&text) }
 }
 
-/// A question or an answer that has nothing to say.
+/// An empty request or response.
 package struct NoContent: Packable, Sendable {
     package init() {}
 

@@ -1,44 +1,44 @@
 package struct PoolReport: Sendable, Equatable {
-    /// The name for all backends together that have left a pool, where counts are listed by backend.
+    /// The backend name under which the counters of all removed backends are listed.
     package static let formerBackends = "(former)"
 
     package var name = ""
-    /// As the configuration spells it.
+    /// The load balancing algorithm, as named in the configuration.
     package var algorithm = ""
-    /// What it comes from, such as `container shop-web-1`; nil for the configuration file.
+    /// The pool's source, such as `container shop-web-1`, or nil for the configuration file.
     package var origin: String?
-    /// In the order of the pool's list, then those that have left it and still have work.
+    /// The backends in list order, followed by removed ones with requests in flight.
     package var backends: [BackendReport] = []
-    /// Whether somebody who asks for the cluster wants only their number, by state.
+    /// Whether a cluster query wants only backend counts by state.
     package var areBackendsLeftOut = false
-    /// Requests that wait for a backend with room.
+    /// The number of queued requests.
     package var waiting = 0
-    /// What clients see of the pool: each request once, however many backends were tried.
+    /// The traffic as clients see it, counting each request once regardless of retries.
     package var traffic = Tally()
 
-    // MARK: Only of the node that is asked
+    // MARK: Local node only
 
     /// Whether connections to backends use TLS and certificates are checked: `verified` or `unverified`; nil without TLS.
     package var tls: String?
-    /// Lists that backends come from, such as files and host names' addresses; nil when an older node does not report them.
+    /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
     package var sources: [Source]?
-    /// What was counted at backends that have left the pool: with the others' counts it makes sums that never fall.
+    /// The counters of removed backends, which keep the pool's totals monotonic.
     package var former = BackendReport.Counts()
     /// Responses by status code.
     package var responses: [String: Int] = [:]
-    /// Own answers and aborted exchanges, by reason.
+    /// Local error responses and aborted requests, by reason.
     package var reasons: [String: Int] = [:]
-    /// Answers of backends that were refused, by the rule that they broke, in words.
+    /// Rejected backend responses, by the rule they violated.
     package var faults: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.
     package var duration = Histogram()
-    /// Payload bytes.
+    /// Request body bytes.
     package var requestBytes = 0
-    /// Heads included.
+    /// Response bytes, including heads.
     package var responseBytes = 0
-    /// What became of requests by their sticky cookies.
+    /// Requests by sticky routing outcome.
     package var sessions: [String: Int] = [:]
-    /// Copies of other pools' requests that were sent here.
+    /// Requests mirrored to this pool.
     package var mirrors = 0
     package var mirrorsDropped = 0
     /// Retries that the pool's budget or limit forbade.
@@ -49,19 +49,19 @@ package struct PoolReport: Sendable, Equatable {
     /// How many backends are in each state.
     package var states: [String: Int] { backends.reduce(into: [:]) { $0[$1.state.rawValue, default: 0] += 1 } }
 
-    /// A list that a pool gets backends from.
+    /// A service discovery source of a pool.
     package struct Source: Sendable, Equatable {
         /// `host`, `srv`, `file` or `url`.
         package var kind = ""
-        /// The host name, the name of the SRV records, the file's path, or the URL without what its query says.
+        /// The host name, SRV name, file path, or URL with its query redacted.
         package var name = ""
-        /// `current`; `held` while the last list stays in use without a newer one; `missing`; or `unknown` before the first answer.
+        /// `current`, `held` (a stale list is in use), `missing`, or `unknown` before the first result.
         package var state = ""
-        /// Addresses, records or backends in it.
+        /// The number of addresses, records or backends.
         package var entries = 0
-        /// Seconds since a look-up last gave the list; nil when none ever has.
+        /// Seconds since the last successful lookup, if any.
         package var ageSeconds: Double?
-        /// Look-ups that brought no list since the node started.
+        /// Failed lookups since the node started.
         package var failures = 0
         /// Why the last look-up failed; nil when it did not.
         package var error: String?
@@ -70,9 +70,11 @@ package struct PoolReport: Sendable, Equatable {
     }
 }
 
-/// How many values fell between each two bounds.
+/// A histogram with explicit bucket bounds.
 package struct Histogram: Sendable, Equatable {
-    /// Inclusive upper bounds, ascending; infinity is understood.
+    /// Inclusive upper bounds in ascending order.
+    ///
+    /// Infinity is implied.
     package var bounds: [Double] = []
     /// Values in each bucket alone (not cumulative): one more than there are bounds, the last above every bound.
     package var counts = [0]
@@ -89,9 +91,9 @@ package struct Histogram: Sendable, Equatable {
 }
 
 extension [BackendReport] {
-    /// What a command names: a backend, or an entry with several addresses as if it were one.
+    /// Looks up a backend by name, or aggregates the backends of a configuration entry.
     ///
-    /// An entry is draining when all of its addresses are, and otherwise what the first of the others is.
+    /// An entry is draining if all its backends are. Otherwise it has the state of the first that is not.
     package func named(_ name: String) -> BackendReport? {
         if let backend = self.first(where: { $0.name == name }) { return backend }
         let parts = self.filter { $0.entry == name }

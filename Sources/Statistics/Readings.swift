@@ -1,9 +1,9 @@
-/// The counts of a node at one moment.
+/// A snapshot of a node's traffic counters.
 package struct Reading: Sendable {
     /// The monotonic time.
     package var time: Duration
     package var subjects: SubjectList
-    /// Its counts since the start, in the same order.
+    /// Each subject's counters since startup.
     package var counts: TallyList
 
     package init(time: Duration, subjects: SubjectList, counts: TallyList) {
@@ -12,7 +12,9 @@ package struct Reading: Sendable {
         self.counts = counts
     }
 
-    /// The traffic per minute since an earlier reading; zero for subjects that did not exist then.
+    /// Returns the traffic per minute since an earlier sample.
+    ///
+    /// New subjects are counted from zero.
     package func perMinute(since earlier: Reading) -> TallyList {
         let seconds = (time - earlier.time) / .seconds(1)
         guard subjects !== earlier.subjects else {
@@ -31,15 +33,17 @@ package struct Reading: Sendable {
     }
 }
 
-/// The readings of the last seconds, from which the present rates follow.
+/// Computes current traffic rates from the counter samples of the last few seconds.
 package struct Readings: Sendable {
-    /// The time over which present rates are measured; with a shorter one they would vary too much.
+    /// The window over which rates are measured.
+    ///
+    /// A shorter one would be too noisy.
     private static let span = Duration.seconds(5)
-    /// How much shorter it may be where readings are not that far apart.
+    /// How much shorter the window may be, to allow for sampling jitter.
     private static let tolerance = Duration.milliseconds(500)
 
     private var readings: [Reading] = []
-    /// The present traffic per minute, in the order of the last reading's subjects.
+    /// The current traffic per minute, in the order of the last sample's subjects.
     package private(set) var present = TallyList()
 
     package init() {}
@@ -47,7 +51,7 @@ package struct Readings: Sendable {
     package var last: Reading? { readings.last }
 
     package mutating func add(_ reading: Reading) {
-        // Of the readings that are old enough only the latest is needed.
+        // Only the newest sample outside the window is needed.
         let start = readings.lastIndex { reading.time - $0.time >= Self.span - Self.tolerance } ?? 0
         readings.removeFirst(min(start, readings.count))
         present =
@@ -62,16 +66,16 @@ package struct Readings: Sendable {
         add(Reading(time: time, subjects: subjects, counts: TallyList(joining: counted.counts)))
     }
 
-    /// Puts the present rates in the place of the counts of the report that was added last.
+    /// Replaces the counters in the most recently added report with the current rates.
     package func putRates(into report: inout NodeReport) {
         var rates = present.makeIterator()
         report.visitTraffic { _, traffic in traffic = rates.next() ?? Tally() }
     }
 }
 
-/// The counts of a report, which are gathered piece by piece.
+/// Collects a report's counters incrementally.
 package struct CountedTraffic: Sendable {
-    /// By the kind of the subject.
+    /// The subject hashes, grouped by kind.
     private var hashes = [[Int]](repeating: [], count: TallySubject.Kind.allCases.count)
     fileprivate var counts = [TallyList](repeating: TallyList(), count: TallySubject.Kind.allCases.count)
     private var pools: [TallySubject] = []
@@ -100,7 +104,7 @@ package struct CountedTraffic: Sendable {
 }
 
 extension NodeReport {
-    /// Shows all traffic, in the order that ``SubjectList`` wants.
+    /// Visits all traffic counters in ``SubjectList`` order.
     fileprivate mutating func visitTraffic(_ visit: (TallySubject, inout Tally) -> Void) {
         visit(.node, &traffic)
         for index in pools.indices { visit(TallySubject(.pool, pools[index].name), &pools[index].traffic) }

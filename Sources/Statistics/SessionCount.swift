@@ -1,10 +1,10 @@
-/// About how many different sessions came, in half a kilobyte.
+/// Estimates the number of distinct sticky sessions in 512 bytes.
 ///
-/// The key of each sets one of 4,096 bits, and the number of set bits tells how many keys there were (linear counting): a few per cent
-/// off up to some ten thousand. Counts of event loops and members are united, so a session counts once wherever it comes.
+/// Uses linear counting with 4,096 bits, which is accurate to a few percent up to about ten thousand sessions. The
+/// bitmaps of event loops and members are merged, so each session counts once.
 package struct SessionCount: Sendable, Equatable {
     private static let bits = 4_096
-    /// The number as another program told it, which hands on no bits.
+    /// A count received from another process without its bitmap.
     private var told = 0
     private var words: [UInt64] = []
 
@@ -12,7 +12,7 @@ package struct SessionCount: Sendable, Equatable {
 
     package init(told: Int) { self.told = told }
 
-    /// Counts a session by its key, whose bits are evenly spread.
+    /// Records a session by its uniformly distributed hash.
     package mutating func insert(_ key: UInt64) {
         if words.isEmpty { words = Array(repeating: 0, count: Self.bits / 64) }
         words[Int(key >> 6) % words.count] |= 1 << (key & 63)
@@ -28,7 +28,7 @@ package struct SessionCount: Sendable, Equatable {
     package var number: Int {
         guard !words.isEmpty else { return told }
         let count = words.reduce(0) { $0 + $1.nonzeroBitCount }
-        // While some bits are clear, so many keys are needed on average until the next one is set.
+        // Sum the expected number of keys needed to set each additional bit.
         let keys = (0..<count).reduce(0) { $0 + Double(Self.bits) / Double(Self.bits - $1) }
         return Int(keys.rounded())
     }
@@ -42,7 +42,7 @@ extension SessionCount: Packable {
     }
 }
 
-/// The sessions that came within the last minute or two.
+/// The distinct sticky sessions of the current and previous minute.
 package struct RecentSessions: Sendable, Equatable {
     private var minute: UInt32 = 0
     private var present = SessionCount()
@@ -50,13 +50,15 @@ package struct RecentSessions: Sendable, Equatable {
 
     package init() {}
 
-    /// `now`: In seconds since 1970.
+    /// Records a session.
+    ///
+    /// `now` is in Unix seconds.
     package mutating func insert(_ key: UInt64, now: UInt32) {
         turn(to: now / 60)
         present.insert(key)
     }
 
-    /// nil where none came.
+    /// Returns the recent sessions, or nil if there were none.
     package func count(now: UInt32) -> SessionCount? {
         var copy = self
         copy.turn(to: now / 60)

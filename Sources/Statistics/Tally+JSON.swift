@@ -18,7 +18,7 @@ extension Tally: Codable {
         )
     }
 
-    /// Writes what happens in a minute as rates a second, with the durations that half of the requests and 99 % of them stay below.
+    /// Encodes per-minute counters as per-second rates, with the p50 and p99 durations.
     package func encode(to encoder: any Encoder) throws {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(requestsPerSecond, forKey: .requests)
@@ -28,18 +28,18 @@ extension Tally: Codable {
         try container.encodeIfPresent(slowest.map(Self.rounded), forKey: .slowest)
     }
 
-    /// Requests a second, to a hundredth.
+    /// Requests per second, rounded to two decimals.
     package var requestsPerSecond: Double { Self.perSecond(requests) }
-    /// Failures a second, to a hundredth.
+    /// Failures per second, rounded to two decimals.
     package var failuresPerSecond: Double { Self.perSecond(failures) }
 
     private static func perSecond(_ count: UInt32) -> Double { (Double(count) / 60 * 100).rounded() / 100 }
 
-    /// A duration to a microsecond.
+    /// Rounds seconds to microseconds.
     private static func rounded(_ seconds: Double) -> Double { (seconds * 1_000_000).rounded() / 1_000_000 }
 }
 
-/// What happened over time as JSON: columns that belong together, since programs and charts want them so.
+/// Time series as JSON, in parallel arrays as scripts and charts expect.
 package struct CoursesDocument: Encodable {
     private struct Entry: Encodable {
         var pool: String?

@@ -1,42 +1,45 @@
-/// The traffic of a backend, a pool or a node: requests, failures, durations, and requests in flight.
+/// The traffic of a backend, pool or node: requests, failures, durations and requests in flight.
 ///
-/// It has either counts since the start, or rates per minute, which ``perMinute(since:seconds:)`` computes from two counts. Nodes
-/// exchange the latter, so that they can be summed up. One without durations is small, as thousands of idle backends need it.
+/// A value holds either totals since startup or per-minute rates from ``perMinute(since:seconds:)``. Nodes exchange
+/// rates so that they can be summed. A value without durations is small, for the sake of thousands of idle backends.
 package struct Tally: Sendable, Equatable {
-    /// Upper bounds of durations in microseconds; longer durations are counted after the last bound.
+    /// The upper bounds of the duration buckets in microseconds.
     ///
-    /// They must not change, since nodes exchange counts by these bounds.
+    /// A final bucket counts longer durations.
+    ///
+    /// They must not change, since nodes exchange counts by bucket.
     package static let bounds: [UInt32] = [
         500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000, 5_000_000,
         10_000_000, 30_000_000, 60_000_000,
     ]
 
-    /// What JSON has instead of durations by bound, in microseconds; 0 where it is not known.
+    /// Percentiles decoded from JSON, which has no buckets.
+    ///
+    /// In microseconds, or 0 if unknown.
     private struct Stated: Equatable {
         var median: UInt32 = 0
         var slowest: UInt32 = 0
     }
 
-    /// The number by which the packed form calls the first bound.
+    /// The index of the first bucket in the packed format.
     private static let firstPacked = 3
 
     package var requests: UInt32 = 0
     package var failures: UInt32 = 0
-    /// Requests under way.
     package var inFlight: UInt32 = 0
     private var stated = Stated()
-    /// Requests by bound, and one number more for all above; empty where all are 0.
+    /// Request counts per duration bucket, including the overflow bucket; empty if all are 0.
     private var durations: [UInt32] = []
 
     package init() {}
 
-    /// States counts; of large ones the lower 32 bits, which is enough for differences.
+    /// Creates totals, truncated to 32 bits, which is enough for differences.
     ///
     /// - Parameters:
-    ///   - requests: Requests.
-    ///   - failures: Those of them that failed.
-    ///   - inFlight: Requests under way now.
-    ///   - durations: Requests by bound, and one number more for all above; empty where nobody measures.
+    ///   - requests: The number of requests.
+    ///   - failures: The number of failed requests.
+    ///   - inFlight: The number of requests in flight.
+    ///   - durations: The counts per bucket, including the overflow bucket, or empty if not measured.
     package init(requests: UInt64, failures: UInt64, inFlight: Int, durations: [UInt64] = []) {
         self.requests = UInt32(truncatingIfNeeded: requests)
         self.failures = UInt32(truncatingIfNeeded: failures)
@@ -45,7 +48,7 @@ package struct Tally: Sendable, Equatable {
         self.durations = Self.durations { $0 < durations.count ? UInt32(truncatingIfNeeded: durations[$0]) : 0 }
     }
 
-    /// Durations as they are kept; `count` gives that of each bound.
+    /// Builds the bucket array from each bucket's `count`, or an empty one if all are 0.
     private static func durations(_ count: (Int) -> UInt32) -> [UInt32] {
         let indices = 0..<bounds.count + 1
         return indices.contains { count($0) != 0 } ? indices.map(count) : []
@@ -63,21 +66,21 @@ package struct Tally: Sendable, Equatable {
         sum.requests &+= other.requests
         sum.failures &+= other.failures
         sum.inFlight &+= other.inFlight
-        // Only durations by bound can be added.
+        // Buckets can be summed, but percentiles cannot.
         sum.stated = Stated()
         if !other.durations.isEmpty { sum.durations = durations { [sum] in sum.count(of: $0) &+ other.durations[$0] } }
     }
 
-    /// The traffic per minute between two counts.
+    /// Computes per-minute rates from two totals.
     ///
     /// - Parameters:
-    ///   - earlier: The count before.
-    ///   - seconds: The time between them.
-    /// - Returns: The traffic; the requests in flight are the present ones.
+    ///   - earlier: The earlier totals.
+    ///   - seconds: The time between the two.
+    /// - Returns: The rates, with the current number of requests in flight.
     package func perMinute(since earlier: Tally, seconds: Double) -> Tally {
         let scale = 60 / max(seconds, 0.001)
         func rate(_ count: UInt32, _ before: UInt32) -> UInt32 {
-            // A count that is lower than before has started from zero.
+            // A counter that decreased was reset.
             let added = (count &- before) >> 31 == 0 ? count &- before : count
             return UInt32(min(Double(added) * scale, 4e9).rounded())
         }
@@ -91,7 +94,7 @@ package struct Tally: Sendable, Equatable {
         return result
     }
 
-    /// Rates as JSON has them; the durations in seconds.
+    /// Creates rates from their JSON form, with durations in seconds.
     package init(
         requestsPerSecond: Double,
         failuresPerSecond: Double = 0,
@@ -107,19 +110,19 @@ package struct Tally: Sendable, Equatable {
         stated.slowest = number((slowest ?? 0) * 1_000_000)
     }
 
-    /// Seconds that half of the requests stay below; nil while nobody knows.
+    /// The median duration in seconds, if known.
     package var median: Double? { duration(of: 0.5) ?? Self.seconds(stated.median) }
-    /// Seconds that 99 % of the requests stay below; nil while nobody knows.
+    /// The 99th percentile duration in seconds, if known.
     package var slowest: Double? { duration(of: 0.99) ?? Self.seconds(stated.slowest) }
 
     private static func seconds(_ microseconds: UInt32) -> Double? {
         microseconds == 0 ? nil : Double(microseconds) / 1_000_000
     }
 
-    /// The duration that a part of the requests does not exceed.
+    /// Estimates a duration quantile by linear interpolation within its bucket.
     ///
-    /// - Parameter part: The part, such as 0.99.
-    /// - Returns: Seconds, straight between the two bounds around it; nil without requests whose duration is known.
+    /// - Parameter quantile: A fraction such as 0.99.
+    /// - Returns: Seconds, or nil if no durations were recorded.
     package func duration(of part: Double) -> Double? {
         let counts = durations.map { Double($0) }
         let all = counts.reduce(0, +)
@@ -138,7 +141,7 @@ package struct Tally: Sendable, Equatable {
 }
 
 extension Tally: Packable {
-    /// Writes or reads it: few bytes, since the durations of one subject lie close together.
+    /// Packs the counters with only the range of nonzero buckets, which is usually short.
     package mutating func pack(_ packer: inout Packer) {
         packer.number(&requests)
         packer.number(&failures)

@@ -1,11 +1,13 @@
-/// Tallies in their packed form, which takes a tenth of the memory; a node may have tens of thousands.
+/// A packed array of traffic counters, at a tenth of the memory.
+///
+/// A node may have tens of thousands.
 package struct TallyList: Sequence, Sendable {
     private var writer = Packer([], isReading: false)
 
     package struct Iterator: IteratorProtocol {
         fileprivate var reader: Packer
 
-        /// Where the next tally begins; see ``TallyList/subscript(at:)``.
+        /// The byte offset of the next element; see ``TallyList/subscript(at:)``.
         var position: Int { reader.position }
 
         package mutating func next() -> Tally? {
@@ -28,7 +30,7 @@ package struct TallyList: Sequence, Sendable {
 
     package func makeIterator() -> Iterator { Iterator(reader: Packer(writer.bytes, isReading: true)) }
 
-    /// The tally that begins at a position that an iterator has had.
+    /// The element at a byte offset obtained from an iterator.
     subscript(at position: Int) -> Tally {
         var rest = Iterator(reader: Packer(writer.bytes, isReading: true, position: position))
         return rest.next() ?? Tally()

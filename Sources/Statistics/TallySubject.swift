@@ -1,11 +1,11 @@
-/// The subject of a ``Tally``, such as a pool or a backend.
+/// Identifies what a ``Tally`` value measures, such as a pool or a backend.
 package struct TallySubject: Hashable, Sendable {
     /// In the order of a ``SubjectList``.
     package enum Kind: Int, CaseIterable, Sendable {
         case node
         case pool
         case backend
-        /// A listener: its connections, and what it refused.
+        /// A listener's accepted and rejected connections.
         case listener
         case route
     }
@@ -25,13 +25,15 @@ package struct TallySubject: Hashable, Sendable {
     }
 }
 
-/// All that a node counts, in the order in which tallies are listed: the node, pools, backends, and what has no history.
+/// A node's subjects in counter order: the node, pools, backends, and then those without history.
 package final class SubjectList: Sendable {
-    /// The hashes of the subjects, of which none occurs twice; their names would take many times as much memory.
+    /// The subjects' unique hashes.
+    ///
+    /// Their names would take far more memory.
     let hashes: [Int]
-    /// The first ones: the node and its pools.
+    /// The leading subjects: the node and its pools.
     let heads: [TallySubject]
-    /// How many of them have a history; those come first.
+    /// The number of leading subjects that have a history.
     let recorded: Int
 
     init(hashes: [Int], heads: [TallySubject], recorded: Int) {

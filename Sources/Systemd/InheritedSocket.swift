@@ -12,7 +12,7 @@ package struct InheritedSocket: Sendable, Equatable {
         case datagram
     }
 
-    /// `FileDescriptorName=` of its unit; the unit's own name by default.
+    /// The unit's `FileDescriptorName=`, which defaults to the unit name.
     package var name: String
     /// The descriptor, closed on exec.
     package var descriptor: CInt
@@ -27,7 +27,7 @@ package struct InheritedSocket: Sendable, Equatable {
 
 /// The sockets that systemd passed to this process.
 package enum InheritedSockets {
-    /// Why what was passed cannot be used.
+    /// Why an inherited socket cannot be used.
     package struct Failure: Error, CustomStringConvertible, Equatable {
         package var description: String
     }

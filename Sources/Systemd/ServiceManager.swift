@@ -36,7 +36,7 @@ package enum ServiceManager {
         self.notify("WATCHDOG=1")
     }
 
-    /// Asks systemd for more time for the start or the end of the node, counted from now.
+    /// Extends systemd's start or stop timeout, counted from now.
     package static func extendTimeout(by duration: Duration) {
         let microseconds = max(0, duration / .microseconds(1))
         self.notify("EXTEND_TIMEOUT_USEC=\(UInt64(microseconds))")

@@ -20,8 +20,9 @@ import Synchronization
 package final class SharedAcceptor: Sendable {
     /// The acceptor's callbacks; all are called on its thread, and must not block.
     package struct Hooks: Sendable {
-        /// Whether this process takes its turn for connections; otherwise it only takes those that no other process took for a
-        /// while.
+        /// Whether this process accepts its share of connections.
+        ///
+        /// If not, it accepts only those left unclaimed for a while.
         package var takesPart: @Sendable () -> Bool = { true }
         /// Whether one more connection can be served; if not, this is called again a millisecond later.
         package var hasRoom: @Sendable () -> Bool = { true }
@@ -38,7 +39,7 @@ package final class SharedAcceptor: Sendable {
         }
     }
 
-    /// Milliseconds until ``Hooks/hasRoom`` is called again after it returned false.
+    /// Milliseconds until ``Hooks/hasCapacity`` is called again after it returned false.
     private static let roomPause: CInt = 1
     /// Milliseconds between two checks of the queue: a process may have been woken for a connection and ended before it accepted
     /// it.
@@ -204,14 +205,16 @@ package final class SharedAcceptor: Sendable {
         let count = clinux_epoll_wait(self.poller, &events, 2, self.waitMax)
         for index in 0..<max(0, Int(count)) where events[index].data == UInt64(self.socket) {
             guard events[index].events == CLINUX_READABLE else { return .broken(EBADF) }
-            // Both are asked again, since they may have changed while this process waited or was paused. If it must not take the
-            // connection now, other processes find it with their next check.
+            // Recheck both, since they may have changed during the wait. If this process declines, another finds the
+            // connection on its next poll.
             return self.hooks.takesPart() && self.hooks.hasRoom() ? .connection : .nothing
         }
         return .nothing
     }
 
-    /// Checks the queue twice, with a pause between: a connection that is there both times is taken by no other process.
+    /// Polls the accept queue twice.
+    ///
+    /// A connection that is there both times has not been claimed by another process.
     private func lookForLeftOvers() -> Found {
         let first = self.look()
         if case .broken = first { return first }

@@ -1,14 +1,14 @@
-/// Spans that wait for their export, and counts of earlier ones.
+/// The queue of spans awaiting export, with counters for their outcomes.
 ///
-/// Times are seconds of any clock that never goes back.
+/// Times are seconds of any monotonic clock.
 package struct SpanQueue: Sendable {
-    /// The result of sending a message.
+    /// The result of an export request.
     package enum Outcome: Sendable, Equatable {
-        /// The collector has accepted it, except for this many spans.
+        /// The collector accepted the request, except for this many spans.
         case taken(refused: Int)
-        /// The collector has refused it for good.
+        /// The collector rejected the request permanently.
         case refused
-        /// It can be sent again, after this many seconds if the collector named a time.
+        /// The request can be retried, after `Retry-After` seconds if given.
         case postponed(seconds: Int?)
     }
 
@@ -16,27 +16,31 @@ package struct SpanQueue: Sendable {
     package struct Counts: Sendable, Equatable {
         /// Spans that a collector has accepted.
         package var exported: UInt64 = 0
-        /// Spans that a collector has refused.
+        /// Spans that a collector has rejected.
         package var refused: UInt64 = 0
-        /// Spans for which there was no room in the queue, or no time at the end.
+        /// Spans dropped because the queue was full or shutdown ran out of time.
         package var dropped: UInt64 = 0
     }
 
-    /// Bytes of spans in one message, as long as each batch is smaller: many servers take no more than a megabyte.
+    /// The maximum bytes of spans per request, unless one batch is larger.
+    ///
+    /// Many servers accept only a megabyte.
     private static let messageSize = 512 << 10
-    /// Seconds until the second try, doubled with each further one up to the longest.
+    /// The initial and maximum retry delay in seconds.
+    ///
+    /// It doubles with each failure.
     private static let pauses: (first: Double, longest: Double) = (1, 60)
-    /// Seconds that a collector may ask for.
+    /// The longest `Retry-After` that is honored, in seconds.
     private static let pauseMax = 600.0
 
     /// The numbers of spans so far.
     package private(set) var counts = Counts()
-    /// Bytes that may wait.
+    /// The maximum number of queued bytes.
     package var limit: Int { didSet { self.makeRoom() } }
     /// Oldest first.
     private var batches: [SpanBatch] = []
     private var waiting = 0
-    /// Attempts in a row that have failed.
+    /// The number of consecutive failed exports.
     private var failures = 0
     private var nextTry = 0.0
 
@@ -64,7 +68,9 @@ package struct SpanQueue: Sendable {
         self.batches.removeFirst(count)
     }
 
-    /// Takes the spans of the next message; none when it is too early to send one.
+    /// Removes the batches for the next export request.
+    ///
+    /// Returns none during backoff.
     package mutating func take(now: Double) -> [SpanBatch] {
         guard now >= self.nextTry else { return [] }
         var size = 0
@@ -78,7 +84,7 @@ package struct SpanQueue: Sendable {
         return taken
     }
 
-    /// Processes the result of sending a message.
+    /// Records the result of an export request.
     package mutating func settle(_ message: [SpanBatch], _ outcome: Outcome, now: Double) {
         let count = message.reduce(0) { $0 + $1.count }
         switch outcome {
@@ -100,7 +106,7 @@ package struct SpanQueue: Sendable {
         }
     }
 
-    /// Lets the next message be sent at once, since there may be another collector.
+    /// Clears the backoff, since the collector may have changed.
     package mutating func hurry() { (self.failures, self.nextTry) = (0, 0) }
 
     package mutating func drop() {
@@ -111,12 +117,12 @@ package struct SpanQueue: Sendable {
 }
 
 extension SpanQueue.Outcome {
-    /// Reads a collector's answer, by the rules of OTLP over HTTP.
+    /// Classifies an OTLP/HTTP response.
     ///
     /// - Parameters:
-    ///   - status: The answer's.
+    ///   - status: The response status.
     ///   - retryAfter: The value of `Retry-After`.
-    ///   - body: The message ExportTraceServiceResponse of a success.
+    ///   - body: The `ExportTraceServiceResponse` of a successful request.
     package init(status: Int, retryAfter: String?, body: [UInt8]) {
         switch status {
         case 200..<300: self = .taken(refused: PartialSuccess(body).refused)
@@ -126,14 +132,16 @@ extension SpanQueue.Outcome {
     }
 }
 
-/// A collector's report on a message that it has accepted in part.
+/// The `partial_success` field of an OTLP export response.
 package struct PartialSuccess: Equatable {
-    /// Spans that it did not want.
+    /// The number of rejected spans.
     package private(set) var refused = 0
-    /// Why, in its own words.
+    /// The collector's error message.
     package private(set) var reason = ""
 
-    /// Reads the message ExportTraceServiceResponse; anything else counts as no report.
+    /// Parses an `ExportTraceServiceResponse`.
+    ///
+    /// Anything else counts as full success.
     package init(_ body: [UInt8]) {
         var answer = WireReader(body[...])
         while let (field, value) = answer.next() {

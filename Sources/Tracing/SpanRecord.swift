@@ -1,29 +1,28 @@
-/// A request's span while the request is under way.
+/// The span of a request in progress.
 ///
-/// Its data is kept in the encoded form that a collector gets. A span that is not sampled only has ids, and takes no memory of
-/// its own.
+/// Its data is kept as encoded OTLP protobuf. An unsampled span has only IDs and allocates nothing.
 package struct SpanRecord: Sendable {
     package let context: TraceContext
     /// Whether the `tracestate` that the client has sent applies to this span.
     package let keepsState: Bool
-    /// The paths of the request's route, which the span's name has; empty where they are not known.
+    /// The route's paths for the span name, or empty if they are unknown.
     package var paths = ""
-    /// Fields of the message Span; nil for a span that is not sampled, and after its end.
+    /// The encoded fields of the `Span` message; nil if the span is unsampled or has ended.
     private var fields: [UInt8]?
 
-    /// Bytes that most spans need.
+    /// The reserved capacity in bytes, which is enough for most spans.
     private static let usualSize = 1_000
-    /// The kind of a span that answers a request.
+    /// OTLP's SPAN_KIND_SERVER.
     private static let server = 2
-    /// Flags beside those of the trace: it is known where the parent is, and that is elsewhere.
+    /// The span flags that mark the parent as known to be remote.
     private static let remoteParent: UInt32 = 0x300
 
-    /// A span that begins.
+    /// Starts a span.
     ///
     /// - Parameters:
-    ///   - context: Its place.
-    ///   - parent: The client's span; nil for the first of a trace.
-    ///   - state: The value of `tracestate`; nil where there is none that holds for the trace.
+    ///   - context: The span's trace context.
+    ///   - parent: The client's span, or nil for a root span.
+    ///   - state: The `tracestate` value, if one applies.
     package init(_ context: TraceContext, parent: TraceContext?, state: UnsafeRawBufferPointer? = nil) {
         self.context = context
         self.keepsState = state != nil
@@ -48,7 +47,7 @@ package struct SpanRecord: Sendable {
     /// Whether the span is sampled, so that it takes attributes.
     package var isRecorded: Bool { self.fields != nil }
 
-    // MARK: What is known
+    // MARK: Attributes and events
 
     package mutating func add(_ name: StaticString, _ text: UnsafeRawBufferPointer) {
         SpanText.withValid(text) { self.fields?.append(field: 9, attribute: name.bytes, $0) }
@@ -89,15 +88,17 @@ package struct SpanRecord: Sendable {
         self.fields?.append(field: 11, message: event)
     }
 
-    // MARK: The end
+    // MARK: Ending
 
-    /// Ends the span, whose fields go to the others that wait for their export; only the first end counts.
+    /// Ends the span and adds it to an export batch.
+    ///
+    /// Later calls do nothing.
     ///
     /// - Parameters:
-    ///   - method: The request's.
-    ///   - times: Beginning and end, in nanoseconds since 1970.
-    ///   - hasFailed: Whether that is an error of this side.
-    ///   - batch: The others.
+    ///   - method: The request method.
+    ///   - times: The start and end in Unix nanoseconds.
+    ///   - hasFailed: Whether the request ended with a server-side error.
+    ///   - batch: The batch to append to.
     package mutating func end(
         as method: StaticString,
         times: (began: UInt64, ended: UInt64),
@@ -122,9 +123,9 @@ package struct SpanRecord: Sendable {
     }
 }
 
-/// Spans that have ended, as a collector gets them.
+/// Finished spans, encoded as OTLP protobuf.
 package struct SpanBatch: Sendable, Equatable {
-    /// Each as a field of the message ScopeSpans.
+    /// The spans as repeated fields of `ScopeSpans`.
     package private(set) var bytes: [UInt8] = []
     package private(set) var count = 0
 

@@ -1,30 +1,30 @@
 /// Decides which requests are sampled, and makes the ids of spans.
 package struct SpanSampler: Sendable, Equatable {
-    /// The number of parts that a share is counted in.
+    /// The denominator of the sampling rate, which is in parts per million.
     package static let whole = 1_000_000
-    /// Bits of a trace's id that decide: its last seven bytes.
+    /// The trace ID bits that decide sampling: the last seven bytes.
     private static let mask: UInt64 = (1 << 56) - 1
 
-    /// The least value of these bits with which a trace is sampled.
+    /// The lowest masked trace ID that is sampled.
     ///
-    /// So a program that samples a larger share by the same rule has all traces of one that samples a smaller share.
+    /// A service that uses the same rule with a higher rate therefore samples a superset of these traces.
     private let threshold: UInt64
 
-    /// A sampler.
+    /// Creates a sampler.
     ///
-    /// - Parameter share: Of the traces that begin here, in millionths.
+    /// - Parameter share: The sampling rate for new traces, in parts per million.
     package init(share: Int) {
         let share = UInt64(clamping: min(share, Self.whole))
         self.threshold = share == Self.whole ? 0 : (1 << 56) - share * ((1 << 56) / UInt64(Self.whole))
     }
 
-    /// The span of a request.
+    /// Creates the trace context for a request.
     ///
     /// - Parameters:
-    ///   - parent: The client's span; nil for a trace that begins here.
-    ///   - wish: What the request itself says of being sampled, which goes before all else; nil for nothing.
-    ///   - random: Random numbers.
-    /// - Returns: The span of this node.
+    ///   - parent: The client's span, or nil to start a trace.
+    ///   - forced: The request's explicit sampling decision, which takes precedence.
+    ///   - random: Random numbers for the IDs.
+    /// - Returns: The context of this node's span.
     package func begin(
         parent: TraceContext?,
         wish: Bool?,

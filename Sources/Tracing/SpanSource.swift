@@ -1,14 +1,10 @@
-/// Who sends spans, as OTLP has it: all messages begin so.
+/// Encodes OTLP export requests with this node's resource and instrumentation scope.
 package struct SpanSource: Sendable, Equatable {
     private let resource: [UInt8]
-    /// The field of ScopeSpans that says which program made the spans.
+    /// The encoded instrumentation scope of `ScopeSpans`.
     private let scope: [UInt8]
 
-    /// A sender.
-    ///
-    /// - Parameters:
-    ///   - attributes: What is known of it.
-    ///   - version: The program's.
+    /// Creates an encoder from the resource attributes and the Apus version.
     package init(_ attributes: [(name: String, value: String)], version: String) {
         var resource: [UInt8] = []
         for (name, value) in attributes {
@@ -24,7 +20,7 @@ package struct SpanSource: Sendable, Equatable {
         (self.resource, self.scope) = (resource, scope)
     }
 
-    /// The message ExportTraceServiceRequest with these spans.
+    /// Encodes an `ExportTraceServiceRequest` with these spans.
     package func message(with batches: [SpanBatch]) -> [UInt8] {
         let spans = batches.reduce(self.scope.count) { $0 + $1.bytes.count }
         let all = [UInt8].length(ofField: self.resource.count) + [UInt8].length(ofField: spans)

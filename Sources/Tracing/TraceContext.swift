@@ -1,4 +1,4 @@
-/// Which span something belongs to, as `traceparent` says it (W3C Trace Context, level 1).
+/// The trace ID, span ID and flags of a `traceparent` header (W3C Trace Context, level 1).
 package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     /// A trace's id, never zero.
     package struct TraceID: Sendable, Equatable, BitwiseCopyable {
@@ -13,7 +13,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
     /// Whether the trace is sampled, and whether its id is random.
     let flags: UInt8
 
-    /// Bytes of the field's value.
+    /// The length of the header value in bytes.
     package static let length = 55
     private static let sampled: UInt8 = 1
     private static let known: UInt8 = 3
@@ -25,7 +25,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
         self.flags = flags & Self.known
     }
 
-    /// Whether somebody is to see the trace.
+    /// Whether the sampled flag is set.
     package var isSampled: Bool { self.flags & Self.sampled != 0 }
 
     /// Another span of the same trace.
@@ -34,16 +34,16 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
         return Self(trace: self.trace, span: span, flags: isSampled ? others | Self.sampled : others)
     }
 
-    // MARK: Text
+    // MARK: Header format
 
-    /// Reads a field's value; nil for one that counts as none.
+    /// Parses a `traceparent` value, or returns nil if it is invalid.
     ///
-    /// - Parameter text: The value without white space around it.
+    /// - Parameter text: The value without surrounding whitespace.
     package init?(_ text: UnsafeRawBufferPointer) {
         let hyphen = UInt8(ascii: "-")
         guard text.count >= Self.length, text[2] == hyphen, text[35] == hyphen, text[52] == hyphen,
             let version = Hexadecimal.number(text[0..<2]), version != 0xFF,
-            // Later versions may say more behind this.
+            // Later versions may append more fields.
             text.count == Self.length || (version > 0 && text[Self.length] == hyphen),
             let high = Hexadecimal.number(text[3..<19]), let low = Hexadecimal.number(text[19..<35]),
             let span = Hexadecimal.number(text[36..<52]), let flags = Hexadecimal.number(text[53..<55]),
@@ -52,7 +52,7 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
         self.init(trace: TraceID(high: high, low: low), span: span, flags: UInt8(truncatingIfNeeded: flags))
     }
 
-    /// Calls a closure with the field's value.
+    /// Calls `body` with the `traceparent` value.
     package func withText(_ body: (UnsafeRawBufferPointer) -> Void) {
         withUnsafeTemporaryAllocation(byteCount: Self.length, alignment: 1) { text in
             text.initializeMemory(as: UInt8.self, repeating: UInt8(ascii: "-"))
@@ -65,16 +65,18 @@ package struct TraceContext: Sendable, Equatable, BitwiseCopyable {
         }
     }
 
-    /// The trace's id as logs have it.
+    /// The trace ID in hexadecimal, for logs.
     package var traceText: String { Hexadecimal.text(self.trace.high) + Hexadecimal.text(self.trace.low) }
 
-    /// The span's id as logs have it.
+    /// The span ID in hexadecimal, for logs.
     package var spanText: String { Hexadecimal.text(self.span) }
 }
 
-/// Numbers in hexadecimal digits, of which capitals are none here.
+/// Parses and formats lowercase hexadecimal.
+///
+/// Uppercase digits are invalid.
 enum Hexadecimal {
-    /// The number that up to 16 digits stand for; nil where one of them is none.
+    /// Parses up to 16 digits; returns nil if any is invalid.
     static func number(_ digits: Slice<UnsafeRawBufferPointer>) -> UInt64? {
         var number: UInt64 = 0
         for digit in digits {
@@ -99,7 +101,7 @@ enum Hexadecimal {
         }
     }
 
-    /// A number with all its 16 digits.
+    /// Formats a number as 16 digits.
     static func text(_ number: UInt64) -> String {
         String(unsafeUninitializedCapacity: 16) { text in
             self.write(number, digits: 16, to: UnsafeMutableRawBufferPointer(text), at: 0)

@@ -1,25 +1,25 @@
-/// Whether what vendors say of a trace, by one or more fields `tracestate`, is as the standard has it (W3C Trace Context, level 2).
+/// Validates a request's `tracestate` headers (W3C Trace Context, level 2).
 ///
-/// One wrong member makes all of it void: nobody can tell what the others were to say then.
+/// One invalid member invalidates all, since the meaning of the others is then uncertain.
 package struct TraceState {
-    /// Members that all fields together may have.
+    /// The maximum number of list members across all headers.
     private static let memberLimit = 32
-    /// Bytes of a key, and of a value.
+    /// The maximum length of a key or value in bytes.
     private static let partLimit = 256
 
     private var members = 0
     private var isBroken = false
 
-    /// Whether there is something that goes on with the trace.
+    /// Whether there is a valid, nonempty state to propagate.
     package var isValid: Bool { self.members > 0 && !self.isBroken }
 
     package init() {}
 
-    /// Looks at the value of a further field.
+    /// Validates the value of one more header.
     package mutating func add(_ value: UnsafeRawBufferPointer) {
         for member in value.split(separator: UInt8(ascii: ",")) {
             let member = Self.trimmed(member)
-            // Empty ones are allowed, and mean nothing.
+            // Empty members are allowed and ignored.
             guard !member.isEmpty else { continue }
             self.members += 1
             if self.members > Self.memberLimit || !Self.isMember(member) { self.isBroken = true }
@@ -34,7 +34,7 @@ package struct TraceState {
         return rest
     }
 
-    /// Whether it is `key=value`; white space around it is gone.
+    /// Whether a trimmed member is a valid `key=value`.
     private static func isMember(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
         let key = member.prefix { $0 != UInt8(ascii: "=") }
         let value = member.dropFirst(key.count + 1)

@@ -1,8 +1,8 @@
-/// Writes messages of Protocol Buffers, which are one field after the other: its number and its kind, then its value.
+/// Protocol Buffers encoding.
 ///
-/// Numbers of fields are below 16 where nothing else is said.
+/// Field numbers must be below 16 unless stated otherwise.
 extension [UInt8] {
-    /// Appends a number in as many bytes as it needs, seven bits in each.
+    /// Appends a varint.
     mutating func append(variable number: UInt64) {
         var rest = number
         while rest >= 0x80 {
@@ -17,19 +17,19 @@ extension [UInt8] {
         self.append(variable: UInt64(bitPattern: Int64(number)))
     }
 
-    /// Appends a field with a number of eight bytes.
+    /// Appends a fixed64 field.
     mutating func append(field: Int, fixed number: UInt64) {
         self.append(UInt8(field << 3 | 1))
         Swift.withUnsafeBytes(of: number.littleEndian) { self.append(contentsOf: $0) }
     }
 
-    /// Appends a field of any number with a number of four bytes.
+    /// Appends a fixed32 field, with any field number.
     mutating func append(field: Int, short number: UInt32) {
         self.append(variable: UInt64(field << 3 | 5))
         Swift.withUnsafeBytes(of: number.littleEndian) { self.append(contentsOf: $0) }
     }
 
-    /// Appends the beginning of a field that has so many bytes: a text's or a message's.
+    /// Appends the tag and length of a length-delimited field.
     mutating func append(field: Int, length: Int) {
         self.append(UInt8(field << 3 | 2))
         self.append(variable: UInt64(length))
@@ -46,7 +46,7 @@ extension [UInt8] {
         self.append(contentsOf: message)
     }
 
-    /// Appends a field with an attribute whose value is text.
+    /// Appends an OTLP string attribute.
     mutating func append(field: Int, attribute name: UnsafeRawBufferPointer, _ text: UnsafeRawBufferPointer) {
         let value = Self.length(ofField: text.count)
         self.append(field: field, length: Self.length(ofField: name.count) + Self.length(ofField: value))
@@ -55,7 +55,7 @@ extension [UInt8] {
         self.append(field: 1, text)
     }
 
-    /// Bytes of a field that holds so many.
+    /// Returns the encoded size of a length-delimited field with `content` bytes.
     static func length(ofField content: Int) -> Int {
         var size = 2 + content
         var rest = content >> 7
@@ -67,7 +67,7 @@ extension [UInt8] {
     }
 }
 
-/// Reads messages of Protocol Buffers.
+/// Decodes Protocol Buffers fields.
 struct WireReader {
     enum Value: Equatable {
         case number(UInt64)
@@ -78,7 +78,7 @@ struct WireReader {
 
     init(_ bytes: ArraySlice<UInt8>) { self.rest = bytes }
 
-    /// The next field; nil at the end, and where the rest is no message.
+    /// Returns the next field, or nil at the end or on malformed input.
     mutating func next() -> (field: Int, value: Value)? {
         guard let tag = self.variable(), let field = Int(exactly: tag >> 3) else { return nil }
         switch tag & 7 {

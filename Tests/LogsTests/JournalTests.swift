@@ -4,8 +4,8 @@ import Testing
 
 @testable import Logs
 
-@Suite("Messages for the journal") struct JournalTests {
-    /// A journal as its clients see it: a socket of datagrams in the file system.
+@Suite("Journal messages") struct JournalTests {
+    /// A mock journal, which is a Unix datagram socket.
     private final class Journal {
         private let socket: CInt
         private let path: String

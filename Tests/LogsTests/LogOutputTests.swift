@@ -3,7 +3,7 @@ import Testing
 
 @testable import Logs
 
-@Suite("Places that logs go to") struct LogOutputTests {
+@Suite("Log outputs") struct LogOutputTests {
     private let directory: PrivateDirectory
 
     init() throws { self.directory = try PrivateDirectory() }
@@ -38,7 +38,7 @@ import Testing
     }
 
     @Test func are_files_for_the_group_too_whatever_the_mask() async {
-        // As the units set it.
+        // The umask of the systemd units.
         let before = umask(0o077)
         let output = LogOutput.plain(.file(self.directory.file("file")))
         #expect(await output.opening() == nil)

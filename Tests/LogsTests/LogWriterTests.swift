@@ -3,9 +3,9 @@ import Testing
 
 @testable import Logs
 
-/// How lines go on after a write that failed in their middle, as on a full disk.
+/// Recovery from a write that fails in the middle of a line, as on a full disk.
 @Suite("A log that cannot be written for a while") struct LogWriterTests {
-    /// Takes as many bytes as it is told to, and fails in between.
+    /// A sink that returns scripted write results.
     private final class ScriptedSink: LogSink {
         var script: [SinkResult]
         var text = ""

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Logs
 
-@Suite("Messages of a node") struct NodeMessageTests {
+@Suite("Diagnostic log messages") struct NodeMessageTests {
     private static let message = NodeMessage(
         level: .notice,
         label: "apus",

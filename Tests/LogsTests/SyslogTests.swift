@@ -6,12 +6,12 @@ import Testing
 @testable import Logs
 
 @Suite("Messages for a syslog server") struct SyslogTests {
-    /// A server's socket, and what comes there.
+    /// A mock syslog server.
     private final class Server: Sendable {
         let socket: CInt
         let port: Int
 
-        /// A socket of IP on a port that the kernel chooses, or on one that was free a moment ago.
+        /// Binds an IP socket to an ephemeral port or to the given one.
         init(_ kind: __socket_type, port: Int = 0) {
             self.socket = Glibc.socket(AF_INET, CInt(kind.rawValue), 0)
             var one: CInt = 1
@@ -32,7 +32,7 @@ import Testing
             if kind == SOCK_STREAM { listen(self.socket, 8) }
         }
 
-        /// A socket in the file system.
+        /// Binds a Unix socket.
         init(path: String) {
             self.socket = Glibc.socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue), 0)
             self.port = 0
@@ -64,7 +64,7 @@ import Testing
         output.write("first\n<0>second\n")
         let form = #/<134>1 \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ \S+ edge \d+ - - (.*)/#
         #expect(try form.wholeMatch(in: server.next())?.output.1 == "first")
-        // What a client sent gives no severity.
+        // Client data cannot set the severity.
         #expect(try form.wholeMatch(in: server.next())?.output.1 == "<0>second")
     }
 

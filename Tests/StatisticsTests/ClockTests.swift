@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Histories of nodes whose clocks differ")
 struct ClockTests {
-    /// A history with a request a minute more in each step, up to the last one that is over at a time.
+    /// Returns a history up to `now` whose request rate rises by one with each step.
     private func history(until now: UInt64) -> History {
         let subjects = SubjectList([TallySubject(.node)])
         var history = History()
@@ -20,7 +20,7 @@ struct ClockTests {
         arguments: [0, 300, -300, 4_000, -4_000, 47_000, -47_000, 3_600_000, -3_600_000, 86_400_000_000] as [Int64]
     )
     func aligned(ahead: Int64) throws {
-        // Both clocks when the question is asked: a second after a step is settled here.
+        // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
         let question = MemberQuestion(.courses, after: History.lastStep(at: own) - 10, clock: own)
@@ -28,14 +28,14 @@ struct ClockTests {
         let shift = read.stepsAhead(of: member)
         let points =
             self.history(until: member).courses(of: nil, after: read.after, shift: shift).list.first?.points ?? []
-        // No step that is over here misses, and each lies where it happened, give or take one step.
+        // No completed local step is missing, and each is aligned to within one step.
         let last = try #require(points.last { $0.step <= History.lastStep(at: own) })
         #expect(last.step == History.lastStep(at: own))
         #expect((9...11).contains(points.count))
         #expect(last.tally.requestsPerSecond >= 18)
     }
 
-    @Test("an earlier release does not tell its clock, and gets the steps as they are")
+    @Test("an earlier release sends no clock and gets unshifted steps")
     func earlier() {
         #expect(MemberQuestion(.courses, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
     }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Statistics
 
-@Suite("Numbers as bytes")
+@Suite("Binary packing")
 struct PackerTests {
     /// What an earlier release would write: without the last of its values.
     private struct Short: Packable {
@@ -23,7 +23,7 @@ struct PackerTests {
         }
     }
 
-    /// A decision as another member sends it.
+    /// An override in wire format.
     private struct Sent: Packable {
         var origin = ""
         var seconds: UInt64 = 0
@@ -48,7 +48,7 @@ struct PackerTests {
         }
     }
 
-    @Test("what was written is read again")
+    @Test("values round-trip")
     func roundTrip() throws {
         let values = Several(
             all: [Long(name: "ä<b>", size: .max, note: nil), Long(name: "", size: 0, note: "x")],
@@ -68,7 +68,7 @@ struct PackerTests {
         #expect(earlier.all.map(\.name) == ["a", "b"] && earlier.end == "z")
     }
 
-    @Test("bytes of any kind end in a value or in nothing")
+    @Test("arbitrary bytes decode or fail without a crash")
     func nonsense() {
         let good = Packer.bytes(Sample.report(backends: 3))
         var random = SystemRandomNumberGenerator()
@@ -84,7 +84,7 @@ struct PackerTests {
         #expect(Packer.value(Short.self, in: [5, 65]) == nil)
     }
 
-    @Test("a time that no member can mean is passed on, and ends nothing")
+    @Test("a huge expiry round-trips without a crash")
     func hugeTime() throws {
         let bytes = Packer.bytes(Sent(origin: "lb-1", seconds: .max))
         let read = try #require(Packer.value(BackendReport.StandingDecision<Int>.self, in: bytes))
@@ -104,7 +104,7 @@ struct PackerTests {
     }
 }
 
-/// Reports as nodes make them.
+/// Sample reports.
 enum Sample {
     static func traffic(_ number: Int) -> Tally {
         Tally(

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Statistics
 
-@Suite("How many sessions came")
+@Suite("Sticky session counts")
 struct SessionCountTests {
     /// Counts sessions whose keys these numbers stand for.
     private func count(_ numbers: Range<UInt64>) -> SessionCount {
@@ -18,14 +18,14 @@ struct SessionCountTests {
         #expect(abs(counted - number) <= number / 12)
     }
 
-    @Test("one that came to two members counts once")
+    @Test("a session seen by two members counts once")
     func union() {
         let both = count(0..<300).united(with: count(100..<400))
         #expect(both == count(0..<400))
         #expect(SessionCount().united(with: both) == both && both.united(with: SessionCount()) == both)
     }
 
-    @Test("members exchange it, and what another program tells is a number alone")
+    @Test("the bitmap round-trips, and a reported count needs none")
     func exchange() {
         let some = count(0..<50)
         #expect(Packer.value(SessionCount.self, in: Packer.bytes(some)) == some)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Statistics
 
-@Suite("What happens in a minute")
+@Suite("Traffic counters")
 struct TallyTests {
-    @Test("rates follow from two counts, however far apart they are")
+    @Test("rates are computed from two totals at any interval")
     func rates() {
         let before = Tally(requests: 1_000, failures: 10, inFlight: 9, durations: [100, 0, 5])
         let after = Tally(requests: 1_100, failures: 11, inFlight: 3, durations: [150, 0, 55])
@@ -13,7 +13,7 @@ struct TallyTests {
         #expect(minute.requestsPerSecond == 10 && minute.failuresPerSecond == 0.1)
     }
 
-    @Test("counts that overflow go on, and those that fall began anew")
+    @Test("counter wraparound and resets are handled")
     func wrap() {
         let before = Tally(requests: 1 << 32 - 10, failures: 500, inFlight: 0)
         let after = Tally(requests: 1 << 32 + 50, failures: 3, inFlight: 0)
@@ -21,7 +21,7 @@ struct TallyTests {
     }
 
     @Test(
-        "durations are found between their bounds",
+        "quantiles are interpolated within a bucket",
         arguments: [
             ([100], 0.5, 0.00025), ([0, 100], 0.5, 0.00075), ([50, 50], 0.5, 0.0005), ([99, 0, 0, 1], 0.995, 0.00375),
         ]
@@ -31,7 +31,7 @@ struct TallyTests {
         #expect(abs(found - seconds) < 0.000_001)
     }
 
-    @Test("beyond the last bound nobody knows more, and without requests nothing")
+    @Test("quantiles are capped at the last bound and nil without requests")
     func ends() {
         var durations = [UInt64](repeating: 0, count: Tally.bounds.count + 1)
         #expect(Tally(requests: 5, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == nil)
@@ -40,7 +40,7 @@ struct TallyTests {
     }
 }
 
-@Suite("Readings and history")
+@Suite("Traffic rates and history")
 struct HistoryTests {
     private func list(_ backends: [String]) -> SubjectList {
         SubjectList(
@@ -70,7 +70,7 @@ struct HistoryTests {
         #expect(readings.present.map(\.requests) == [1_200, 1_200, 1_200, 600, 0])
     }
 
-    @Test("a report that is counted piece by piece gets the rate of each subject")
+    @Test("an incrementally counted report gets each subject's rate")
     func pieces() {
         func report(times: UInt64) -> NodeReport {
             func tally(_ count: UInt64) -> Tally { Tally(requests: count * times, failures: 0, inFlight: 0) }
@@ -118,12 +118,12 @@ struct HistoryTests {
         #expect(try #require(Packer.value(Courses.self, in: Packer.bytes(all))) == all)
     }
 
-    @Test("steps are numbered by the wall clock, which may stand at 1970")
+    @Test("steps are numbered by the wall clock, even at the epoch")
     func steps() {
         #expect([0, 4_999, 5_000, 10_000, 14_999].map { History.lastStep(at: $0) } == [0, 0, 0, 1, 1])
     }
 
-    @Test("a clock that goes back begins a new course from there")
+    @Test("setting the clock back replaces the later steps")
     func clock() {
         var history = History()
         let subjects = list([])
@@ -131,7 +131,7 @@ struct HistoryTests {
         #expect(history.courses(of: nil, after: 0).list[0].points.map(\.step) == [5, 6, 7])
     }
 
-    @Test("a backend's course goes on while others come and go")
+    @Test("a backend's time series continues while others are added and removed")
     func changes() {
         var history = History()
         for step in 1...5 {
@@ -168,7 +168,7 @@ struct HistoryTests {
         #expect(course?.points == (221...300).map { .init(step: $0, tally: Tally()) })
     }
 
-    @Test("a backend that comes back has one course with a gap, also after the clock was set back")
+    @Test("a re-added backend has one time series with a gap, even after the clock is set back")
     func gap() {
         var history = History()
         func add(_ step: UInt64, _ names: [String]) {
@@ -189,7 +189,7 @@ struct HistoryTests {
         #expect(requests() == [[1, 3, 5]])
     }
 
-    @Test("courses of several nodes are added step by step")
+    @Test("the time series of several nodes are summed step by step")
     func sum() {
         func courses(_ pool: String, _ steps: [UInt64]) -> Courses {
             var course = TrafficCourse(TallySubject(.pool, pool))
@@ -207,9 +207,9 @@ struct HistoryTests {
     }
 }
 
-@Suite("The numbers of several nodes")
+@Suite("Summing node reports")
 struct NumbersSumTests {
-    @Test("traffic is added; a member that sees a backend otherwise is named")
+    @Test("traffic is summed, and members with a differing backend state are listed")
     func sum() throws {
         var sum = Sample.report(backends: 3)
         sum.begin(as: "lb-1")
@@ -232,7 +232,7 @@ struct NumbersSumTests {
         #expect(sum.messages.map(\.member) == ["lb-1", "lb-2"] && sum.messages.map(\.also) == [["lb-2"], nil])
     }
 
-    @Test("numbers that no member can have are added all the same")
+    @Test("extreme values are summed without a crash")
     func extremes() throws {
         var numbers = Sample.report(backends: 1)
         numbers.pools[0].waiting = .max

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Systemd
 
-/// One at a time, since they wait without giving their thread away.
+/// Serialized, because these tests block their threads.
 @Suite("Accepting from a shared socket", .serialized)
 struct SharedAcceptorTests {
     /// A listening socket of 127.0.0.1, closed at the end.
@@ -44,7 +44,7 @@ struct SharedAcceptorTests {
         }
     }
 
-    /// Counts what an acceptor took.
+    /// Counts accepted connections.
     private final class Count: Sendable {
         let taken = Atomic(0)
 
@@ -61,7 +61,7 @@ struct SharedAcceptorTests {
         for _ in 0..<20_000 where !condition() { usleep(1_000) }
     }
 
-    @Test("every connection is taken once, by whichever of two acceptors")
+    @Test("each connection is accepted by exactly one of two acceptors")
     func twoAcceptors() throws {
         let listener = Listener()
         let counts = [Count(), Count()]
@@ -88,11 +88,11 @@ struct SharedAcceptorTests {
             close(client)
         }
         for acceptor in acceptors { acceptor.stop() }
-        // On a busy machine one may not be back in line when its turn comes.
+        // On a busy machine, an acceptor may rejoin the wait queue too late.
         for count in counts { #expect(abs(count.now - 100) <= 15, "\(counts.map(\.now))") }
     }
 
-    @Test("one that takes no part leaves connections to the other, and takes what nobody else does")
+    @Test("a standby acceptor accepts only unclaimed connections")
     func part() throws {
         let listener = Listener()
         let (first, second) = (Count(), Count())
@@ -107,7 +107,7 @@ struct SharedAcceptorTests {
             until { first.now + second.now == number }
             close(client)
         }
-        // Its two looks may both meet a connection that is about to be taken.
+        // Both of its polls may see a connection that is about to be accepted.
         #expect(first.now >= 90)
         acceptors[0].stop()
         let before = second.now
@@ -118,12 +118,12 @@ struct SharedAcceptorTests {
         close(left)
     }
 
-    @Test("a connection for which one was woken that then loses its part goes to the other")
+    @Test("a connection goes to the other acceptor if the woken one has gone on standby")
     func lostPart() throws {
         let listener = Listener()
         let (first, second, asked) = (Count(), Count(), Count())
         var losing = SharedAcceptor.Hooks { first.take($0) }
-        // It stands in line, and has no part any more when it is woken.
+        // The acceptor joins the wait queue, but is on standby when it is woken.
         losing.takesPart = { asked.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 }
         let acceptor = try SharedAcceptor.start(listener.share, hooks: losing)
         until { asked.now == 1 }
@@ -137,7 +137,7 @@ struct SharedAcceptorTests {
         close(client)
     }
 
-    @Test("what came waits while there is no room")
+    @Test("connections stay queued while there is no capacity")
     func room() throws {
         let listener = Listener()
         let count = Count()
@@ -158,7 +158,7 @@ struct SharedAcceptorTests {
         close(client)
     }
 
-    @Test("what comes when the last place was just taken waits, too")
+    @Test("capacity is checked again after a wake-up")
     func roomLost() throws {
         let listener = Listener()
         let (count, asked, gate) = (Count(), Count(), Count())
@@ -177,7 +177,7 @@ struct SharedAcceptorTests {
         close(client)
     }
 
-    @Test("one whose socket another process made block ends all the same")
+    @Test("an acceptor stops even if another process made its socket blocking")
     func blocking() throws {
         let listener = Listener()
         let (count, ended) = (Count(), Count())
@@ -194,12 +194,12 @@ struct SharedAcceptorTests {
         }
         until { ended.now == 1 }
         #expect(ended.now == 1)
-        // What else would let a blocked one go.
+        // Unblock the acceptor if it failed to stop.
         if ended.now == 0 { close(listener.connect()) }
         close(client)
     }
 
-    @Test("after the end nothing is taken, and the socket still listens")
+    @Test("a stopped acceptor accepts nothing, and the socket still listens")
     func stop() throws {
         let listener = Listener()
         let count = Count()
@@ -213,7 +213,7 @@ struct SharedAcceptorTests {
         for descriptor in [client, accepted] { close(descriptor) }
     }
 
-    @Test("a descriptor that is no listening socket is told as broken")
+    @Test("a descriptor that is not a listening socket is reported as broken")
     func broken() throws {
         let told = Told()
         var hooks = SharedAcceptor.Hooks { close($0) }
@@ -221,7 +221,7 @@ struct SharedAcceptorTests {
         var ends: [CInt] = [-1, -1]
         #expect(pipe(&ends) == 0)
         let acceptor = try SharedAcceptor.start(ends[0], hooks: hooks)
-        // The end of the other side wakes the acceptor.
+        // Closing the peer wakes the acceptor.
         close(ends[1])
         until { told.code.load(ordering: .acquiring) != 0 }
         #expect(told.code.load(ordering: .acquiring) != 0)
@@ -232,7 +232,7 @@ struct SharedAcceptorTests {
         let code = Atomic<CInt>(0)
     }
 
-    @Test("a descriptor that is none is refused")
+    @Test("an invalid descriptor is rejected")
     func noDescriptor() {
         #expect(throws: SystemFailure(call: "fcntl", errno: EBADF)) {
             try SharedAcceptor.start(-1, hooks: .init { close($0) })

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Tracing
 
-/// What comes from clients and collectors.
-@Suite("Trials of fields and answers") struct ReadingTrials {
+/// Fuzz tests for input from clients and collectors.
+@Suite("Fuzzing trace headers and OTLP responses") struct ReadingTrials {
     @Test func contextTrials() async throws {
         let valid = Array("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01".utf8)
         try await tryInputs(2_000) { maker in

@@ -2,8 +2,8 @@ import Testing
 
 @testable import Tracing
 
-@Suite("Spans that wait for a collector") struct SpanQueueTests {
-    /// A batch of so many spans.
+@Suite("Span export queue") struct SpanQueueTests {
+    /// Returns a batch of `count` spans.
     private func batch(_ count: Int) -> SpanBatch {
         var batch = SpanBatch()
         for _ in 0..<count {
@@ -43,7 +43,7 @@ import Testing
         #expect(queue.counts.dropped == 2)
         let message = queue.take(now: 0)
         for _ in 0..<2 { queue.add(self.batch(1)) }
-        // What comes back is older than what has come meanwhile.
+        // Requeued spans are older than those added in the meantime.
         queue.settle(message, .postponed(seconds: nil), now: 0)
         #expect(queue.counts.dropped == 4 && queue.take(now: 100).count == 3)
         queue.limit = 0

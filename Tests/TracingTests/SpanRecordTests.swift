@@ -2,7 +2,7 @@ import Testing
 
 @testable import Tracing
 
-@Suite("Spans as collectors get them") struct SpanRecordTests {
+@Suite("OTLP span encoding") struct SpanRecordTests {
     /// A message's fields, by number and in their order.
     private struct Message {
         var fields: [(field: Int, value: WireReader.Value)] = []
@@ -39,7 +39,7 @@ import Testing
 
     private static let parent = TraceContext(trace: .init(high: 1, low: 2), span: 3, flags: 1)
 
-    /// What is in the batch that a span makes.
+    /// Records a span and returns its decoded message.
     private func span(of parent: TraceContext?, _ fill: (inout SpanRecord) -> Void) -> Message {
         let context = SpanSampler(share: SpanSampler.whole).begin(parent: parent, wish: nil, random: (4, 5, 6))
         var record = Array("a=b".utf8).withUnsafeBytes { state in
@@ -75,7 +75,7 @@ import Testing
         }
         let attributes = span.attributes(9)
         #expect(attributes.prefix(3) == ["a=b", "number=503", "wrong=a\u{FFFD}b"])
-        // With the mark that it was longer it has as many bytes as fit.
+        // The truncated value and its ellipsis fit the limit.
         #expect(attributes[3] == "long=" + String(repeating: "é", count: (SpanText.limit - 3) / 2) + "…")
         let event = Message(span.all(11).first ?? [])
         #expect(event.number(1) == 1_500 && event.text(2) == "retry" && event.attributes(3) == ["backend=b1"])

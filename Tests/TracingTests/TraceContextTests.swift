@@ -3,7 +3,7 @@ import Testing
 
 @testable import Tracing
 
-@Suite("What traceparent says") struct TraceContextTests {
+@Suite("The traceparent header") struct TraceContextTests {
     private static let valid = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
     private func read(_ text: String) -> TraceContext? { Array(text.utf8).withUnsafeBytes { TraceContext($0) } }
@@ -22,14 +22,14 @@ import Testing
         #expect(!other.isSampled && self.written(other).hasSuffix("-02"))
     }
 
-    @Test("what a later version says besides is left out", arguments: ["", "-", "-what-the-future-brings"])
+    @Test("extra fields of a later version are dropped", arguments: ["", "-", "-what-the-future-brings"])
     func laterVersions(rest: String) throws {
         let text = "cc" + Self.valid.dropFirst(2).dropLast(2) + "ff" + rest
         #expect(self.written(try #require(self.read(text))) == Self.valid.dropLast(2) + "03")
     }
 
     @Test(
-        "what the standard has ignored is no context",
+        "invalid values are ignored",
         arguments: [
             "", "00", "\(valid)-", "\(valid)-00", "\(valid)0", "ff\(valid.dropFirst(2))", "cc\(valid.dropFirst(2)).",
             valid.uppercased(), valid.replacing("4bf92f3577b34da6a3ce929d0e0e4736", with: zeros(32)),
@@ -68,7 +68,7 @@ import Testing
         #expect(span.isSampled && span.trace == parent.trace && span.spanText == "0000000000000007")
         #expect(!none.begin(parent: parent, wish: false, random: (7, 8, 9)).isSampled)
         #expect(none.begin(parent: nil, wish: true, random: (7, 8, 9)).isSampled)
-        // Zero is no id.
+        // Zero is not a valid ID.
         let zero = none.begin(parent: nil, wish: nil, random: (0, 0, 0))
         #expect(self.read(self.written(zero)) == zero)
     }

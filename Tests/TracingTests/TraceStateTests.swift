@@ -2,7 +2,7 @@ import Testing
 
 @testable import Tracing
 
-@Suite("What tracestate says") struct TraceStateTests {
+@Suite("The tracestate header") struct TraceStateTests {
     private func isValid(_ fields: [String]) -> Bool {
         var state = TraceState()
         for field in fields { Array(field.utf8).withUnsafeBytes { state.add($0) } }
@@ -12,7 +12,7 @@ import Testing
     private static func members(_ count: Int) -> String { (1...count).map { "k\($0)=\($0)" }.joined(separator: ",") }
 
     @Test(
-        "valid fields go on",
+        "valid headers are propagated",
         arguments: [
             ["a=1"], ["a=1 \t , \t b=2,,"], ["a=1", "", "b=2"], ["0a@b/c*d_e-f= !~\"x y"], [members(16), members(16)],
             ["\(String(repeating: "z", count: 256))=\(String(repeating: "y", count: 256))"],
@@ -21,7 +21,7 @@ import Testing
     func valid(fields: [String]) { #expect(self.isValid(fields)) }
 
     @Test(
-        "one wrong member makes all of it void",
+        "one invalid member invalidates the whole state",
         arguments: [
             [], [""], ["a"], ["a="], ["=1"], ["a=1", "b=2=3"], ["A=1"], ["@a=1"], ["a =1"], ["a=é"], ["a.b=1"],
             [members(32), "b=1"], ["\(String(repeating: "z", count: 257))=1"],

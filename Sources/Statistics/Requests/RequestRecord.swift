@@ -1,22 +1,22 @@
 /// A request that has ended, as `apus tail` shows it.
 package struct RequestRecord: Packable, Codable, Sendable, Equatable {
-    /// When it ended, in milliseconds since 1970.
+    /// When the request finished, in Unix milliseconds.
     package var time: UInt64 = 0
     package var node = ""
     package var listener = ""
     package var client = ""
     package var method = ""
     package var host = ""
-    /// Without its query; a long one is cut off.
+    /// The path without its query, truncated if it is long.
     package var path = ""
-    /// 0 where no answer was sent.
+    /// The response status, or 0 if no response was sent.
     package var status = 0
     package var microseconds: UInt64 = 0
-    /// Of the answer.
+    /// The response size in bytes.
     package var bytes: UInt64 = 0
     package var pool: String?
     package var backend: String?
-    /// Why the node has answered or ended it.
+    /// Why Apus responded itself or aborted the request.
     package var reason: String?
 
     private enum CodingKeys: String, CodingKey {
@@ -41,17 +41,19 @@ package struct RequestRecord: Packable, Codable, Sendable, Equatable {
     }
 }
 
-/// Which requests somebody watches; each watch has its own number, by which nodes gather them between two questions.
+/// The filter of an `apus tail` session.
+///
+/// Nodes collect matching requests between polls under its ID.
 package struct RequestFilter: Packable, Sendable, Hashable {
     package var watch: UInt64 = 0
     package var pool: String?
     package var lowestStatus = 0
     package var highestStatus = 999
-    /// The beginning of the path.
+    /// A path prefix.
     package var path: String?
     /// An address or a network.
     package var client: String?
-    /// The shortest duration.
+    /// The minimum request duration.
     package var microseconds: UInt64 = 0
 
     package init() {}
@@ -67,24 +69,24 @@ package struct RequestFilter: Packable, Sendable, Hashable {
     }
 }
 
-/// The requests that matched a filter since the last question, or a random sample of them.
+/// The requests that matched a filter since the last poll, or a random sample of them.
 package struct RequestSample: Packable, Codable, Sendable, Equatable {
     /// The most requests in one sample.
     package static let sizeMax = 200
 
     package var requests: [RequestRecord] = []
-    /// How many matched.
+    /// The total number of matching requests.
     package var matched = 0
-    /// Living members whose requests are missing.
+    /// Live members whose requests are missing.
     package var missing: [String] = []
-    /// Whether the node has too many watches, and gathers nothing for this one.
+    /// Whether the node rejected the filter because too many are active.
     package var isRefused = false
 
     private enum CodingKeys: String, CodingKey { case requests, matched, missing }
 
     package init() {}
 
-    /// One sample of those of several nodes, to which each adds in proportion to its traffic.
+    /// Merges the samples of several nodes in proportion to their traffic.
     package init(of nodes: [String: RequestSample], using random: inout some RandomNumberGenerator) {
         matched = nodes.values.reduce(0) { $0 + min($1.matched, 1 << 40) }
         for (node, sample) in nodes {

@@ -1,6 +1,6 @@
-/// How often the most frequent of many texts have occurred, in bounded memory.
+/// Approximate counts of the most frequent keys, in bounded memory.
 ///
-/// No count is too high, and none is too low by more than ``error``; that holds for texts without a count, too.
+/// Counts are never too high, and too low by at most ``error``. That also holds for absent keys.
 package struct TopCounts: Sendable, Equatable {
     package var counts: [String: Int] = [:]
     package var error = 0
@@ -12,12 +12,12 @@ package struct TopCounts: Sendable, Equatable {
         error &+= other.error
     }
 
-    /// The texts with the highest counts, the highest first.
+    /// Returns the keys with the highest counts, in descending order.
     package func first(_ most: Int) -> [(key: String, value: Int)] {
         Array(counts.sorted { $0.value == $1.value ? $0.key < $1.key : $0.value > $1.value }.prefix(most))
     }
 
-    /// Forgets all but so many texts.
+    /// Keeps only the `limit` most frequent keys.
     package mutating func keep(_ most: Int) {
         guard counts.count > most else { return }
         let kept = first(most + 1)
@@ -43,15 +43,15 @@ package struct TopCounts: Sendable, Equatable {
     }
 }
 
-/// Who has sent most requests in some time, for what, and what has failed most.
+/// The top clients, paths and failures of a period.
 package struct TopTraffic: Packable, Sendable, Equatable {
     package var requests = 0
     package var clients = TopCounts()
     /// Requests that failed, by client.
     package var failingClients = TopCounts()
-    /// By host and path.
+    /// Requests by host and path.
     package var paths = TopCounts()
-    /// By status, host and path.
+    /// Failures by status, host and path.
     package var failures = TopCounts()
 
     package init() {}
@@ -64,7 +64,7 @@ package struct TopTraffic: Packable, Sendable, Equatable {
         failures.add(other.failures)
     }
 
-    /// Forgets all but so many texts of each kind.
+    /// Keeps only the top `limit` keys of each table.
     package mutating func keep(_ most: Int) {
         clients.keep(most)
         failingClients.keep(most)
@@ -81,20 +81,20 @@ package struct TopTraffic: Packable, Sendable, Equatable {
     }
 }
 
-/// The same for each of the last minutes.
+/// The ``TopTraffic`` of each of the last few minutes.
 package struct TopMinutes: Packable, Sendable, Equatable {
     package static let count = 5
-    /// Texts of each kind that a node keeps for a minute.
+    /// The maximum number of keys per table and minute.
     private static let kept = 1_000
 
-    /// The present minute first.
+    /// One entry per minute, newest first.
     package private(set) var minutes = Array(repeating: TopTraffic(), count: Self.count)
-    /// The number of the present minute.
+    /// The current minute since the Unix epoch.
     private var present: UInt64 = 0
 
     package init() {}
 
-    /// Adds traffic of a minute, which is counted since 1970; earlier ones are forgotten.
+    /// Adds traffic for a minute since the Unix epoch, and drops expired minutes.
     package mutating func add(_ traffic: TopTraffic, minute: UInt64) {
         // A clock that is set back begins a new minute, too.
         let passed = Int(min(minute >= present ? minute - present : 1, UInt64(Self.count)))
@@ -109,7 +109,7 @@ package struct TopMinutes: Packable, Sendable, Equatable {
         for (index, minute) in other.minutes.prefix(Self.count).enumerated() { minutes[index].add(minute) }
     }
 
-    /// The same with no more than so many texts of each kind for each minute.
+    /// Returns a copy with at most `limit` keys per table and minute.
     package func keeping(_ most: Int) -> Self {
         var less = self
         for index in minutes.indices { less.minutes[index].keep(most) }
