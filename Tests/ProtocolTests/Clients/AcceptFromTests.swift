@@ -3,8 +3,8 @@ import Testing
 
 @testable import Harness
 
-@Suite("Listeners that take some peers alone") struct AcceptFromTests {
-    @Test("other peers are closed without an answer, and counted", arguments: ["http", "tcp"])
+@Suite("Listeners with accept_from") struct AcceptFromTests {
+    @Test("other peers are disconnected without a response and counted", arguments: ["http", "tcp"])
     func otherPeers(kind: String) async throws {
         let backend = try Backend.answering()
         let listener = "protocol: \(kind)\naccept_from: 127.0.0.2"

@@ -3,12 +3,12 @@ import Testing
 
 @testable import Harness
 
-@Suite("PROXY headers from fronts")
+@Suite("Accepting the PROXY protocol")
 struct AcceptProxyTests {
     private static let line = "PROXY TCP4 203.0.113.9 198.51.100.2 4711 80\r\n"
     private static let signature: [UInt8] = [13, 10, 13, 10, 0, 13, 10, 0x51, 0x55, 0x49, 0x54, 10]
 
-    /// A node whose front connects from 127.0.0.2.
+    /// Runs a node whose downstream proxy connects from 127.0.0.2.
     private func serveFront(
         _ listener: String = "",
         _ body: (RunningNode, Backend) async throws -> Void
@@ -30,7 +30,7 @@ struct AcceptProxyTests {
 
     private static let refused = #"apus_listener_errors_total{listener="web",reason="malformed_proxy_header"}"#
 
-    @Test("the client of the header is the client of all requests of the connection")
+    @Test("the PROXY header's client applies to all requests on the connection")
     func line() async throws {
         try await serveFront { node, backend in
             let front = try front(node)
@@ -40,7 +40,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("a binary header with values behind its addresses; IPv6")
+    @Test("a v2 header with IPv6 addresses and TLVs is accepted")
     func binary() async throws {
         try await serveFront { node, backend in
             let address: [UInt8] = [0x20, 0x01, 0x0D, 0xB8] + Array(repeating: 0, count: 11) + [7]
@@ -52,7 +52,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("a front tells whether its client speaks TLS, and for which host")
+    @Test("the PROXY header conveys the client's use of TLS and its host")
     func secure() async throws {
         let backend = try Backend.answering()
         let yaml = """
@@ -82,7 +82,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("a front that speaks for itself is its own client", arguments: ["local", "unspecified", "unknown"])
+    @Test("a header without addresses makes the proxy the client", arguments: ["local", "unspecified", "unknown"])
     func local(kind: String) async throws {
         try await serveFront { node, backend in
             let front = try front(node)
@@ -96,7 +96,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("a header may come in drops, and the request in the same read as its end")
+    @Test("a header may arrive byte by byte and share a read with the request")
     func drops() async throws {
         try await serveFront { node, backend in
             let front = try front(node)
@@ -112,7 +112,7 @@ struct AcceptProxyTests {
     }
 
     @Test(
-        "a front that begins otherwise is not answered",
+        "a proxy without a valid header gets no response",
         arguments: [
             Request.get(), "PROXY TCP4 203.0.113.9 198.51.100.2 4711\r\n",
             "PROXY " + String(repeating: "x", count: 200),
@@ -133,7 +133,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("whoever is no front may send no header, and needs none")
+    @Test("other peers need no PROXY header and may not send one")
     func others() async throws {
         try await serveFront { node, backend in
             #expect(try node.exchange(Self.line + Request.get()).status == 400)
@@ -145,7 +145,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("a front that does not say whom it speaks for has a head's time for it")
+    @Test("the head timeout applies to the PROXY header")
     func slow() async throws {
         try await serveFront(", timeouts: {head: 100ms}") { node, backend in
             for start in ["", "PROXY TCP4 "] {
@@ -157,7 +157,7 @@ struct AcceptProxyTests {
         }
     }
 
-    @Test("behind the header a proxy may be trusted by the address that it names")
+    @Test("trusted_proxies is matched against the address in the PROXY header")
     func trustedBehind() async throws {
         try await serveFront(", trusted_proxies: [203.0.113.9]") { node, backend in
             let front = try front(node)
@@ -165,14 +165,14 @@ struct AcceptProxyTests {
             #expect(try front.exchange(Self.line + Request.get("/", fields)).status == 200)
             #expect(backend.requests.last?.values("x-forwarded-for") == ["192.0.2.7, 203.0.113.9"])
             #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
-            // The front itself is not trusted by that.
+            // This does not make the header's sender trusted.
             let local = try self.front(node)
             #expect(try local.exchange("PROXY UNKNOWN\r\n" + Request.get("/", fields)).status == 200)
             #expect(backend.requests.last?.values("x-forwarded-for") == ["127.0.0.2"])
         }
     }
 
-    @Test("ip_hash goes by the client of the header")
+    @Test("ip_hash uses the client in the PROXY header")
     func hash() async throws {
         let backends = try (0..<4).map { _ in try Backend.answering() }
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")

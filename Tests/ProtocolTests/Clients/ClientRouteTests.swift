@@ -7,7 +7,7 @@ import Testing
 struct ClientRouteTests {
     private static let network = "{match: {client: [127.0.0.2, 203.0.113.0/24]}, pool: inside}"
 
-    @Test("requests go by the true client")
+    @Test("HTTP requests are routed by the real client address")
     func requests() async throws {
         let (inside, outside) = (try Backend.answering(), try Backend.answering())
         try await serve(
@@ -28,7 +28,7 @@ struct ClientRouteTests {
         #expect(outside.record.now.targets == ["/127.0.0.1", "/127.0.0.4"])
     }
 
-    @Test("connections do, and nobody waits whose route asks for no name")
+    @Test("TCP connections are routed by client address, without waiting for an unneeded SNI name")
     func streams() async throws {
         let (inside, outside, named) = (
             try Backend.talking("inside"), try Backend.talking("outside"), try Backend.talking("named")
@@ -57,11 +57,11 @@ struct ClientRouteTests {
                 if !header.isEmpty { try client.stream.send(header) }
                 return try client.line()
             }
-            // These backends speak first, and the time for a ClientHello never ends.
+            // These backends speak first, and the ClientHello timeout never expires.
             #expect(try first(from: "127.0.0.2") == "inside")
             #expect(try first(from: "127.0.0.3") == "outside")
             #expect(try first(from: "127.0.0.5", Array("PROXY TCP4 203.0.113.7 127.0.0.1 1 2\r\n".utf8)) == "inside")
-            // The front has ended the TLS of a client that asked for this name and protocol.
+            // The downstream proxy terminated TLS and reports the client's SNI and ALPN.
             let signature: [UInt8] = [13, 10, 13, 10, 0, 13, 10, 0x51, 0x55, 0x49, 0x54, 10]
             let told: [UInt8] = [1, 0, 2] + Array("h2".utf8) + [2, 0, 12] + Array("shop.example".utf8)
             let payload: [UInt8] = [192, 0, 2, 1, 127, 0, 0, 1, 0, 1, 0, 2] + told
@@ -71,7 +71,7 @@ struct ClientRouteTests {
         }
     }
 
-    @Test("datagrams do, and what no route is for is dropped")
+    @Test("UDP datagrams are routed by client address and dropped if no route matches")
     func datagrams() async throws {
         let (inside, outside) = (try DatagramBackend.echoing("inside"), try DatagramBackend.echoing("outside"))
         defer { for backend in [inside, outside] { backend.stop() } }

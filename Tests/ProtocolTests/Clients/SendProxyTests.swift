@@ -11,7 +11,7 @@ struct SendProxyTests {
         var connections: [Int] = []
     }
 
-    /// A backend that reads a line of version 1 first.
+    /// A backend that first reads a PROXY v1 header.
     private func backend(_ seen: Monitor<Seen>) throws -> Backend {
         try Backend { connection in
             guard let line = try connection.stream.readLine() else { return }
@@ -48,7 +48,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("a kept connection is its client's alone, and goes with it")
+    @Test("a keep-alive connection serves only its client and closes with it")
     func notShared() async throws {
         let seen = Monitor(Seen())
         let backend = try backend(seen)
@@ -63,7 +63,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("what is kept for a client goes with it, whatever pool its last request went to")
+    @Test("a client's keep-alive connections in all pools close with it")
     func severalPools() async throws {
         let (one, two) = (Monitor(Seen()), Monitor(Seen()))
         let (first, second) = (try backend(one), try backend(two))
@@ -89,7 +89,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("where as many are kept as may be, the one used last the longest ago makes room")
+    @Test("the least recently used connection is evicted at the keepalive limit")
     func keepalive() async throws {
         let seen = Monitor(Seen())
         let backend = try backend(seen)
@@ -100,7 +100,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("version 2 says the same in binary")
+    @Test("version 2 sends the same addresses in binary")
     func binary() async throws {
         let backend = try Backend { connection in
             let header = try connection.stream.read(28)
@@ -118,7 +118,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("the true client is named: by a front's header, or by a trusted proxy's field")
+    @Test("the real client is sent, from a PROXY header or a trusted proxy's HTTP header")
     func trueClient() async throws {
         let seen = Monitor(Seen())
         let backend = try backend(seen)
@@ -141,7 +141,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("a retry begins its new connection with the header too, and bodies come behind it")
+    @Test("a retry sends the PROXY header too, before the request and its body")
     func retryAndBody() async throws {
         let seen = Monitor(Seen())
         let good = try backend(seen)
@@ -165,7 +165,7 @@ struct SendProxyTests {
         }
     }
 
-    @Test("health checks say that they are the node's own", arguments: ["v1", "v2"])
+    @Test("health checks identify themselves as local connections", arguments: ["v1", "v2"])
     func checks(version: String) async throws {
         let backend = try Backend { connection in
             if version == "v1" {

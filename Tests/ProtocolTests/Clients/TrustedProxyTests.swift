@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("What trusted proxies say of clients")
+@Suite("Trusted proxies")
 struct TrustedProxyTests {
     private static let said = """
         X-Forwarded-For: 192.0.2.66, 203.0.113.9\r
@@ -13,7 +13,7 @@ struct TrustedProxyTests {
         X-Forwarded-Port: 443
         """
 
-    @Test("a proxy that is trusted is believed, from its address only")
+    @Test("forwarding headers are honored only from a trusted address")
     func believed() async throws {
         let backend = try Backend.answering()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.2, 10.0.0.0/8]") { node in
@@ -36,7 +36,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("its port, prefix and X-Real-IP count where they are named, since it may pass on what its client says")
+    @Test("the port, prefix and X-Real-IP headers are trusted only if listed")
     func named() async throws {
         let fields = "X-Forwarded-Port: 8443\r\nX-Forwarded-Prefix: /shop\r\nX-Real-IP: 203.0.113.9"
         let names = ["x-forwarded-port", "x-forwarded-prefix", "x-real-ip"]
@@ -59,7 +59,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("redirects, cookies and backends go by the scheme that it names, in whatever way")
+    @Test("redirects, cookies and backends use the forwarded scheme")
     func scheme() async throws {
         let backend = try Backend.answering()
         let yaml = """
@@ -89,7 +89,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("nobody is believed unless it is configured")
+    @Test("no proxy is trusted by default")
     func nobody() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -100,7 +100,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("ip_hash goes by the true client, request by request")
+    @Test("ip_hash uses the real client of each request")
     func hash() async throws {
         let backends = try (0..<8).map { _ in try Backend.answering() }
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")
@@ -125,7 +125,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("the access log has the true client, and the peer where a request is refused")
+    @Test("the access log has the real client, or the peer for a rejected request")
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -152,7 +152,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("a reload changes who is believed, for new connections")
+    @Test("a reload changes the trusted proxies for new connections")
     func reload() async throws {
         let backend = try Backend.answering()
         func yaml(_ trusted: String) -> String {
@@ -172,7 +172,7 @@ struct TrustedProxyTests {
         }
     }
 
-    @Test("unix names the other ends of Unix sockets")
+    @Test("the entry unix trusts peers on Unix sockets")
     func unix() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

@@ -2,13 +2,13 @@ import Testing
 
 @testable import Harness
 
-@Suite("Backends for datagrams")
+@Suite("UDP load balancing")
 struct DatagramBalancingTests {
     private static func metric(_ name: String, _ backend: String) -> String {
         "apus_backend_\(name){pool=\"main\",backend=\"\(backend)\"}"
     }
 
-    @Test("a backend that refuses costs the client nothing, and is ejected")
+    @Test("a backend with a closed port is ejected without losing datagrams")
     func refusal() async throws {
         let (backend, gone) = (try DatagramBackend.echoing("one"), try DatagramSocket.refusing())
         let yaml = """
@@ -29,7 +29,7 @@ struct DatagramBalancingTests {
         }
     }
 
-    @Test("a datagram that a few backends have refused is given up, however many there are")
+    @Test("a datagram is dropped after a few refusals, regardless of the pool's size")
     func refusalByAll() async throws {
         let gone = try (0..<9).map { _ in try DatagramSocket.refusing() }
         let list = gone.map { "\"127.0.0.1:\($0.port)\"" }.joined(separator: ", ")
@@ -49,7 +49,7 @@ struct DatagramBalancingTests {
         }
     }
 
-    @Test("a session goes on to another backend when its own refuses, and stays there")
+    @Test("a session fails over when its backend's port closes, and stays on the new backend")
     func refusalLater() async throws {
         let two = try DatagramBackend.echoing("two")
         let first = try DatagramSocket()
@@ -63,7 +63,7 @@ struct DatagramBalancingTests {
         defer { two.stop() }
         try await serve(yaml: yaml) { node in
             try await node.untilReady()
-            // One of two belongs to the first backend, which tells which.
+            // One of the two clients reaches the first backend, which reveals which one.
             let clients = try (0..<2).map { _ in try node.datagramClient() }
             for (index, client) in clients.enumerated() { try client.send("\(index)") }
             let (text, sender, size) = try first.receiveFrom()
@@ -71,7 +71,7 @@ struct DatagramBalancingTests {
             first.send("welcome", to: sender, size: size)
             #expect(try client.receive() == "welcome")
             try first.connectToItself()
-            // Refused, and told only then: the client asks again, as it would after any loss.
+            // This datagram is lost before the error is known, so the client retries.
             try client.send("lost")
             #expect(try client.exchange("again") == "two:again")
             #expect(try client.exchange("once more") == "two:once more")
@@ -79,7 +79,7 @@ struct DatagramBalancingTests {
         }
     }
 
-    @Test("a check by datagrams finds a backend down, and its sessions go elsewhere with their next datagram")
+    @Test("a UDP health check marks a backend down, and its sessions move with their next datagram")
     func checks() async throws {
         let isWell = Monitor(true)
         let one = try DatagramBackend("one") { text in
@@ -100,7 +100,7 @@ struct DatagramBalancingTests {
         }
     }
 
-    @Test("a check that is refused finds a backend down")
+    @Test("a refused health check marks a backend down")
     func refusedCheck() async throws {
         let (backend, gone) = (try DatagramBackend.echoing("one"), try DatagramSocket.refusing())
         defer { backend.stop() }
@@ -158,7 +158,7 @@ struct DatagramBalancingTests {
         }
     }
 
-    @Test("nodes that know nothing of one another send a client to the same backend", arguments: ["maglev", "ip_hash"])
+    @Test("independent nodes send a client to the same backend", arguments: ["maglev", "ip_hash"])
     func sameOnAllNodes(algorithm: String) async throws {
         let backends = try ["one", "two", "three"].map { try DatagramBackend.echoing($0) }
         defer { for backend in backends { backend.stop() } }

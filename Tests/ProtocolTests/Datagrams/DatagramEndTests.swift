@@ -4,9 +4,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("The end of a node that serves datagrams")
+@Suite("Shutdown with UDP sessions")
 struct DatagramEndTests {
-    @Test("answers under way arrive, and the host's other instance has the clients from then on")
+    @Test("pending responses arrive, and then the host's other instance serves the clients")
     func handover() async throws {
         let backend = try DatagramBackend("one") { $0 == "slow" ? [] : ["one:\($0)"] }
         let once = "sessions: {responses: 1}"
@@ -30,7 +30,7 @@ struct DatagramEndTests {
         }
     }
 
-    @Test("a conversation goes on until nobody says anything")
+    @Test("an active session continues until it is idle")
     func conversation() async throws {
         let backend = try DatagramBackend.echoing("one")
         let rest = "drain: {notice: 0s, deadline: 15s}\n"

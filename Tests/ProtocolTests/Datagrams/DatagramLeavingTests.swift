@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Sessions of datagrams whose backend has left", .timeLimit(.minutes(3)))
+@Suite("UDP sessions of removed backends", .timeLimit(.minutes(3)))
 struct DatagramLeavingTests {
-    @Test("a client goes on to what a reload has put in its backend's place, though the old one still answers")
+    @Test("a session moves to the replacement after a reload, although the old backend still responds")
     func replaced() async throws {
         let (one, two) = (try DatagramBackend.echoing("one"), try DatagramBackend.echoing("two"))
         defer { two.stop() }
@@ -18,7 +18,7 @@ struct DatagramLeavingTests {
     }
 
     @Test(
-        "who is not answered leaves a backend that takes nothing new, and who is answered stays",
+        "only sessions without responses leave a drained backend",
         arguments: [#"{"drain": true}"#, #"{"weight": 0}"#]
     )
     func withdrawn(decision: String) async throws {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Reload of listeners for datagrams")
+@Suite("Reloading UDP listeners")
 struct DatagramReloadTests {
     @Test("sessions stay at their backends while others come and go")
     func sessionsStay() async throws {
@@ -13,7 +13,7 @@ struct DatagramReloadTests {
             let clients = try (0..<2).map { _ in try node.datagramClient() }
             #expect(try clients.map { try $0.exchange("a") }.sorted() == ["one:a", "two:a"])
             let port = try #require(one.requests.now.last?.port)
-            // The backend has another place in its pool now, and the pool another algorithm.
+            // The backend's index and the pool's algorithm both change.
             let three = try DatagramBackend.echoing("three")
             defer { three.stop() }
             try await node.reload(datagramConfiguration([three, one], pool: "algorithm: least_connections"))
@@ -23,7 +23,7 @@ struct DatagramReloadTests {
         }
     }
 
-    @Test("a limit that comes with a reload counts the sessions that are there, and one that goes forgets them")
+    @Test("a limit added by a reload counts existing sessions, and removing it releases them")
     func limits() async throws {
         let backend = try DatagramBackend.echoing("one")
         try await serveDatagrams(backend) { node in
@@ -41,7 +41,7 @@ struct DatagramReloadTests {
         }
     }
 
-    @Test("listeners come and go")
+    @Test("listeners can be added and removed")
     func listeners() async throws {
         let backend = try DatagramBackend.echoing("one")
         let once = "sessions: {responses: 1}"
@@ -62,7 +62,7 @@ struct DatagramReloadTests {
         }
     }
 
-    @Test("the first listener for datagrams knows what was decided about backends before it came")
+    @Test("the first UDP listener honors earlier backend overrides")
     func lateListener() async throws {
         let (one, two) = (try DatagramBackend.echoing("one"), try DatagramBackend.echoing("two"))
         defer { for backend in [one, two] { backend.stop() } }
@@ -76,11 +76,11 @@ struct DatagramReloadTests {
         }
     }
 
-    @Test("a port changes from connections to datagrams")
+    @Test("a port changes from TCP to UDP")
     func anotherProtocol() async throws {
         let backend = try DatagramBackend.echoing("one")
         defer { backend.stop() }
-        // Of its own: no other test's connection gets the port in between.
+        // A dedicated address, so that no other test takes the port in between.
         let host = "127.0.0.77"
         let held = try TestSocket.bind(.ip(host, port: 0))
         let port = TestSocket.port(of: held)

@@ -3,14 +3,14 @@ import Testing
 
 @testable import Harness
 
-@Suite("Datagrams that come joined")
+@Suite("Coalesced datagrams")
 struct JoinedDatagramTests {
     /// Lets one call send several datagrams of this size.
     private static func split(_ socket: DatagramSocket, size: CInt) {
         TestSocket.set(103, to: size, level: CInt(IPPROTO_UDP), on: socket.descriptor)
     }
 
-    @Test("both ways each arrives by itself")
+    @Test("datagrams arrive separately in both directions")
     func joined() async throws {
         let backend = try DatagramSocket()
         let yaml = """

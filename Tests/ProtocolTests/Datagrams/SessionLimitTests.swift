@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("The limit of sessions")
+@Suite("UDP session limit")
 struct SessionLimitTests {
     private static func lost(_ reason: String) -> String {
         #"apus_udp_datagrams_lost_total{listener="dns",reason="\#(reason)"}"#
@@ -10,13 +10,13 @@ struct SessionLimitTests {
     private static let replaced = #"apus_udp_sessions_ended_total{listener="dns",reason="replaced"}"#
     private static let open = #"apus_listener_connections{listener="dns"}"#
 
-    @Test("a newcomer takes the place of the oldest one, never that of a client that has proven itself")
+    @Test("a new session evicts the oldest unconfirmed one, never a confirmed one")
     func newcomers() async throws {
         let backend = try DatagramBackend.echoing("one")
         try await serveDatagrams(backend, listener: "sessions: {limit: 3}") { node in
             let old = try node.datagramClient()
             _ = try old.exchange("a")
-            // Whoever answers an answer has heard it.
+            // Replying to a response confirms the session.
             _ = try old.exchange("b")
             let port = try #require(backend.requests.now.last?.port)
             let (first, second) = (try node.datagramClient(), try node.datagramClient())
@@ -24,7 +24,7 @@ struct SessionLimitTests {
             _ = try second.exchange("second")
             _ = try node.datagramClient().exchange("third")
             #expect(try await node.metric(Self.replaced) == 1)
-            // The second is still the same to the backend, the first is another now, in place of the third.
+            // The second client keeps its session. The first gets a new one, which evicts the third.
             _ = try second.exchange("second")
             _ = try first.exchange("first")
             let requests = backend.requests.now
@@ -36,7 +36,7 @@ struct SessionLimitTests {
         }
     }
 
-    @Test("when all have proven themselves, nobody new gets in")
+    @Test("new clients are rejected when all sessions are confirmed")
     func proven() async throws {
         let backend = try DatagramBackend.echoing("one")
         try await serveDatagrams(backend, listener: "sessions: {limit: 2}") { node in
@@ -50,7 +50,7 @@ struct SessionLimitTests {
         }
     }
 
-    @Test("a flood of new sources leaves a conversation alone")
+    @Test("a flood of new sources does not evict an active session")
     func flood() async throws {
         let backend = try DatagramBackend("one") { $0 == "flood" ? [] : ["one:\($0)"] }
         try await serveDatagrams(backend, listener: "sessions: {limit: 64}") { node in

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Sessions of a listener for datagrams")
+@Suite("UDP sessions")
 struct SessionTests {
     private static let open = #"apus_listener_connections{listener="dns"}"#
 
@@ -13,7 +13,7 @@ struct SessionTests {
         #"apus_udp_sessions_ended_total{listener="dns",reason="\#(reason)"}"#
     }
 
-    @Test("a client keeps its backend, and the port that the backend knows it by")
+    @Test("a client keeps its backend and its upstream source port")
     func stable() async throws {
         let (one, two) = (try DatagramBackend.echoing("one"), try DatagramBackend.echoing("two"))
         try await serveDatagrams(one, two) { node in
@@ -30,7 +30,7 @@ struct SessionTests {
         }
     }
 
-    @Test("a backend speaks as often as it likes")
+    @Test("a backend can send any number of responses")
     func unasked() async throws {
         let backend = try DatagramBackend("one") { text in text == "all" ? ["1", "2", "3"] : [] }
         try await serveDatagrams(backend) { node in
@@ -51,11 +51,11 @@ struct SessionTests {
         }
     }
 
-    @Test("an answer comes from the address that the client sent to", arguments: ["0.0.0.0", "[::]"])
+    @Test("a response comes from the address that the client sent to", arguments: ["0.0.0.0", "[::]"])
     func localAddresses(listening: String) async throws {
         let backend = try DatagramBackend.echoing("one")
         try await serveDatagrams(backend, address: "\(listening):0") { node in
-            // A connected socket hears nobody else.
+            // A connected socket receives only from its peer.
             for host in ["127.0.0.1", "127.0.0.2", "127.1.2.3"] + (listening == "[::]" ? ["::1"] : []) {
                 #expect(try node.datagramClient(at: host).exchange(host) == "one:\(host)")
             }
@@ -73,7 +73,7 @@ struct SessionTests {
         }
     }
 
-    @Test("with a number of responses a session ends with the last one, and the next datagram goes on in turn")
+    @Test("a session ends after the configured number of responses, and the next datagram is balanced again")
     func responses() async throws {
         let (one, two) = (try DatagramBackend.echoing("one"), try DatagramBackend.echoing("two"))
         try await serveDatagrams(one, two, listener: "sessions: {responses: 1}") { node in
@@ -86,7 +86,7 @@ struct SessionTests {
         }
     }
 
-    @Test("without a response to wait for, each datagram is a session of its own")
+    @Test("with responses: 0, each datagram is a separate session")
     func noResponses() async throws {
         let (one, two) = (try DatagramBackend("one") { _ in [] }, try DatagramBackend("two") { _ in [] })
         try await serveDatagrams(one, two, listener: "sessions: {responses: 0}") { node in
@@ -98,7 +98,7 @@ struct SessionTests {
         }
     }
 
-    @Test("silence ends a session")
+    @Test("an idle session expires")
     func idle() async throws {
         let backend = try DatagramBackend.echoing("one")
         try await serveDatagrams(backend, listener: "timeouts: {idle: 50ms}") { node in
@@ -110,7 +110,7 @@ struct SessionTests {
         }
     }
 
-    @Test("a query without an answer is told apart")
+    @Test("a session without a response is counted separately")
     func unanswered() async throws {
         let backend = try DatagramBackend("one") { _ in [] }
         let listener = "sessions: {responses: 1}, timeouts: {idle: 50ms}"

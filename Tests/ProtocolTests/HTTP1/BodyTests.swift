@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Bodies")
 struct BodyTests {
-    /// Answers with the request's body, as chunks of five bytes with an extension and trailers.
+    /// Echoes the request body in five-byte chunks with an extension and trailers.
     private static func echoInChunks() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -72,7 +72,7 @@ struct BodyTests {
     }
 
     @Test(
-        "a request gives the same however it is split into two writes",
+        "a request is parsed identically at every split point",
         arguments: [
             "POST /split?q HTTP/1.1\r\nHost: a\r\nX: 1\r\nTransfer-Encoding: chunked\r\n\r\n5;e=1\r\nhello\r\n06\r\n world\r\n0\r\nT: 1\r\n\r\n",
             "\r\nPUT /split?q HTTP/1.1\r\nhost:a\r\nX:  1 \r\nContent-Length: 11\r\n\r\nhello world",
@@ -108,7 +108,7 @@ struct BodyTests {
     }
 
     @Test(
-        "a response gives the same however it is split into two writes",
+        "a response is parsed identically at every split point",
         arguments: [
             "HTTP/1.1 103 Early Hints\r\nA: 1\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5;e=1\r\nhello\r\n06\r\n world\r\n0\r\nT: 1\r\n\r\n",
             "HTTP/1.1 200\r\nContent-Length: 11\r\nX: 1\r\n\r\nhello world",

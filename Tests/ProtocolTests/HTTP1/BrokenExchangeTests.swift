@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Exchanges that end before their time")
+@Suite("Aborted exchanges")
 struct BrokenExchangeTests {
-    @Test("an early answer to an unfinished upload reaches the client")
+    @Test("an early response to an unfinished upload reaches the client")
     func earlyAnswer() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -19,7 +19,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("an early answer is not lost though the client goes on sending")
+    @Test("an early response is not lost while the client keeps sending")
     func earlyAnswerWhileSending() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -40,7 +40,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("an answer before the body's end, then the body: the next request is not mixed up with it")
+    @Test("body bytes after an early response are not mistaken for the next request")
     func bodyAfterAnswer() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -58,7 +58,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a client that goes away within its body costs the upstream connection", arguments: [true, false])
+    @Test("a client disconnect during the request body closes the upstream connection", arguments: [true, false])
     func clientGoneInBody(resets: Bool) async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -73,7 +73,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a client that resets while it waits costs the upstream connection")
+    @Test("a client reset before the response closes the upstream connection")
     func clientResetWhileWaiting() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -88,7 +88,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a client that goes away within the response costs the upstream connection", arguments: [true, false])
+    @Test("a client disconnect during the response closes the upstream connection", arguments: [true, false])
     func clientGoneInResponse(resets: Bool) async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -105,7 +105,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a connection with bytes behind its response is not used again")
+    @Test("a connection with extra bytes after its response is not reused")
     func extraBytes() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil { try connection.send(Answer.ok() + Answer.ok("stolen")) }
@@ -117,7 +117,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a connection that speaks between two responses is not used again")
+    @Test("a connection that sends data while idle is not reused")
     func unaskedBytes() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -139,7 +139,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("an idle client's connection is closed in the end")
+    @Test("an idle client connection times out")
     func idleClient() async throws {
         try await serve(.answering(), listener: "timeouts: {idle: 100ms}") { node in
             let client = try node.client()
@@ -148,7 +148,7 @@ struct BrokenExchangeTests {
         }
     }
 
-    @Test("a client that says nothing is closed in the end without an answer")
+    @Test("a silent client times out without a response")
     func silentClient() async throws {
         try await serve(.answering(), listener: "timeouts: {head: 100ms}") { node in
             let client = try node.client()

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Harness
 
-/// What a node owes to a message as one of several on its way.
+/// The requirements that HTTP places on proxies.
 @Suite("Duties of an intermediary")
 struct HopTests {
-    @Test("a request says through which nodes it came only where the listener has a name for it")
+    @Test("Via is extended only if the listener configures a name")
     func via() async throws {
         for (listener, names) in [("", ["1.0 first"]), ("via: edge.example:80", ["1.0 first", "1.1 edge.example:80"])] {
             let backend = try Backend.answering()
@@ -16,7 +16,7 @@ struct HopTests {
         }
     }
 
-    @Test("a request that comes back is answered 502, and does not go round again")
+    @Test("a forwarding loop is detected and gets 502")
     func loop() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -36,7 +36,7 @@ struct HopTests {
         }
     }
 
-    @Test("ways that have only names in common are no loop")
+    @Test("nodes with the same listener and pool names are not a loop")
     func sameNames() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -62,7 +62,7 @@ struct HopTests {
     }
 
     @Test(
-        "Max-Forwards is counted down for OPTIONS and TRACE, and ends them here at 0",
+        "Max-Forwards is decremented for OPTIONS and TRACE, which get a local response at 0",
         arguments: ["OPTIONS", "TRACE"]
     )
     func maxForwards(method: String) async throws {
@@ -84,7 +84,7 @@ struct HopTests {
         }
     }
 
-    @Test("an answer without a date gets one, and one with a date keeps it")
+    @Test("a missing Date header is added and an existing one is kept")
     func date() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -99,7 +99,7 @@ struct HopTests {
         }
     }
 
-    @Test("a 426 says to which protocol the client has to change", arguments: ["", "HTTP/1.0"])
+    @Test("a 426 response keeps its Upgrade header", arguments: ["", "HTTP/1.0"])
     func upgradeRequired(version: String) async throws {
         let answer = Answer.status("426 Upgrade Required", "", "Connection: upgrade\r\nUpgrade: websocket")
         try await serve(.answering(answer)) { node in
@@ -109,7 +109,7 @@ struct HopTests {
         }
     }
 
-    @Test("trailers that Connection names end with the hop, both ways")
+    @Test("trailers listed in Connection are removed in both directions")
     func trailers() async throws {
         let trailers = "0\r\nX-Hop: 1\r\nX-Sum: 2\r\n\r\n"
         let head = "Transfer-Encoding: chunked\r\nConnection: X-Hop\r\n\r\n2\r\nok\r\n"
@@ -124,7 +124,7 @@ struct HopTests {
         }
     }
 
-    @Test("a target that is too long is answered 414, whatever version it comes in")
+    @Test("an overlong target gets 414 in any HTTP version")
     func longTarget() async throws {
         try await serve(.answering(), listener: "limits: {header_size: 4KiB}") { node in
             let answer = try node.get("/\(String(repeating: "a", count: 5_000))")
@@ -138,13 +138,13 @@ struct HopTests {
         }
     }
 
-    @Test("empty lines behind a body begin no request", arguments: ["\r\n", "\r\n\r\n"])
+    @Test("empty lines after a body do not start a request", arguments: ["\r\n", "\r\n\r\n"])
     func emptyLines(lines: String) async throws {
         try await serve(.answering(), listener: "timeouts: {head: 1s, idle: 1500ms}") { node in
             let client = try node.client()
             #expect(try client.exchange(Request.with("POST", body: "a") + lines).status == 200)
             #expect(try client.exchange(lines + Request.get() + lines).status == 200)
-            // A head that had begun would be answered 408.
+            // A started request head would get 408.
             #expect(try client.hasEnded())
         }
     }

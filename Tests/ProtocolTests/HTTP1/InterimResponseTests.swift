@@ -89,7 +89,7 @@ struct InterimResponseTests {
         }
     }
 
-    @Test("a final answer without 100 ends the connection, since nobody knows whether the body follows")
+    @Test("a final response without 100 closes the connection, since the body may or may not follow")
     func finalWithoutContinue() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()

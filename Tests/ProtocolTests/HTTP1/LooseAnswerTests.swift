@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Backends that are not strict")
+@Suite("Lenient response parsing")
 struct LooseAnswerTests {
-    /// An answer that breaks a rule, and whether its connection may serve another request.
+    /// A nonconforming response, and whether its connection may be reused.
     struct Loose: CustomTestStringConvertible, Sendable {
         let head: String
         let body: String
@@ -38,13 +38,13 @@ struct LooseAnswerTests {
         Loose(chunked, "2\r\nok\r\n0\r\nX-Sum : 1\r\n\r\n", isKept: false),
     ]
 
-    @Test("an answer with one good meaning comes through clean", arguments: all, [false, true])
+    @Test("an unambiguous response is forwarded in normalized form", arguments: all, [false, true])
     func understood(_ loose: Loose, inPieces: Bool) async throws {
         let end = loose.head.contains("\r\n") ? "\r\n\r\n" : "\n\n"
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 let bytes = Array((loose.head + end + loose.body).utf8)
-                // In order, and each piece by itself.
+                // Send each part in a separate write.
                 for piece in inPieces ? bytes.map({ [$0] }) : [bytes] { try connection.send(piece) }
             }
         }
@@ -61,7 +61,7 @@ struct LooseAnswerTests {
     }
 
     @Test(
-        "statuses up to 999 come through, and so does an answer without a reason",
+        "statuses up to 999 and a missing reason phrase are accepted",
         arguments: ["600 High", "999", "299 "]
     )
     func statuses(line: String) async throws {
@@ -72,7 +72,7 @@ struct LooseAnswerTests {
         }
     }
 
-    @Test("a check takes such an answer too")
+    @Test("health checks parse responses leniently too")
     func checks() async throws {
         let backend = try Backend.answering("HTTP/1.1 200 OK\nX : 1\nContent-Length: 0\n\n")
         let admin = "admin: {address: \"127.0.0.1:0\"}"
@@ -83,7 +83,7 @@ struct LooseAnswerTests {
     }
 
     @Test(
-        "log and metrics name the rule that a refused answer breaks",
+        "logs and metrics name the rule that a rejected response violates",
         arguments: [
             ("HTTP/1.1 200 OK\r\nContent-Length: 2, 3\r\n\r\nok", "differing Content-Length values"),
             ("ICY 200 OK\r\n\r\n", "the status line is malformed"),
@@ -110,7 +110,7 @@ struct LooseAnswerTests {
     }
 
     @Test(
-        "where a rule is one for all fields, the log names the field that breaks it",
+        "the log names the header that violates a generic rule",
         arguments: [
             ("keep-alive", "5", "a field that belongs to a connection"),
             ("te", "trailers", "a field that belongs to a connection"),

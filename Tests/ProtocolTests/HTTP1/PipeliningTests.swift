@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Pipelined requests")
 struct PipeliningTests {
-    /// Answers each request with its target.
+    /// Responds to each request with its target.
     private static func echo() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -25,9 +25,9 @@ struct PipeliningTests {
         }
     }
 
-    @Test("a client that goes behind its first answer leaves nothing of its second request")
+    @Test("a client that disconnects after the first response leaks nothing of its second request")
     func clientGoesInBetween() async throws {
-        // Sizes at which the node reads so much at a time that it looks for more before it goes on.
+        // These sizes fill a read, so the node polls for more input before it continues.
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 try connection.send(Answer.ok(String(repeating: "x", count: Int(request.target.dropFirst()) ?? 0)))
@@ -45,7 +45,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("answers of the node's own take their place among the others")
+    @Test("local responses keep their order among proxied ones")
     func ownAnswersInOrder() async throws {
         let backend = try Self.echo()
         let yaml = """
@@ -67,7 +67,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("many own answers in a row need no deep stack")
+    @Test("many consecutive local responses do not overflow the stack")
     func manyOwnAnswers() async throws {
         let backend = try Self.echo()
         let yaml = """
@@ -99,7 +99,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("what is pipelined behind a request that ends the connection is not answered")
+    @Test("requests pipelined after Connection: close are ignored")
     func behindClose() async throws {
         let backend = try Self.echo()
         try await serve(backend) { node in
@@ -112,7 +112,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("a client that has closed its sending side gets all its answers")
+    @Test("a half-closed client gets all its responses")
     func halfClosed() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -132,7 +132,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("a half-closed client with a large body in one piece gets its answer")
+    @Test("a half-closed client that sent a large body gets its response")
     func halfClosedWithBody() async throws {
         let backend = try Self.echo()
         try await serve(backend) { node in

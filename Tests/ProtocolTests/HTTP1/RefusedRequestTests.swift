@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Requests that are refused")
+@Suite("Rejected requests")
 struct RefusedRequestTests {
     @Test("nothing of an ambiguous or malformed request reaches a backend")
     func nothingReachesBackend() async throws {
@@ -26,7 +26,7 @@ struct RefusedRequestTests {
         }
     }
 
-    @Test("what comes behind a malformed request is not read as a request")
+    @Test("bytes after a malformed request are not parsed")
     func nothingBehindIsRead() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -51,7 +51,7 @@ struct RefusedRequestTests {
         }
     }
 
-    @Test("a chunk that is broken late is answered 400 and costs the upstream connection")
+    @Test("a late malformed chunk gets 400 and closes the upstream connection")
     func brokenLate() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -67,7 +67,7 @@ struct RefusedRequestTests {
             #expect(try client.response().status == 400)
             #expect(try client.hasEnded())
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
-            // The backend must not take what it has for a whole request.
+            // The backend must not see a complete request.
             #expect(!backend.record.now.bytes.suffix(5).elementsEqual("0\r\n\r\n".utf8))
         }
     }
@@ -77,7 +77,7 @@ struct RefusedRequestTests {
 
     private static let host = "Host: a.example\r\n"
 
-    /// Wrong request lines.
+    /// Invalid request lines.
     private static let lines = [
         " GET / HTTP/1.1\r\n\(host)\r\n",
         "\r\n\r\n\r\nGET / HTTP/1.1\r\n\(host)\r\n",
@@ -110,7 +110,7 @@ struct RefusedRequestTests {
         "PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n",
     ]
 
-    /// Wrong field lines.
+    /// Invalid header lines.
     private static let fields = [
         "GET / HTTP/1.1\r\n\r\n",
         "GET / HTTP/1.1\r\n\(host)\(host)\r\n",
@@ -200,7 +200,7 @@ struct RefusedRequestTests {
         "0\r\nX: 1\n\r\n",
     ].map { "POST / HTTP/1.1\r\n\(host)Transfer-Encoding: chunked\r\n\r\n\($0)" }
 
-    /// What is no text.
+    /// Binary input.
     private static let bytes: [[UInt8]] = [
         Array("GET / HTTP/1.1\r\nHost: a\r\nX: ".utf8) + [0] + Array("\r\n\r\n".utf8),
         Array("GET /".utf8) + [0] + Array(" HTTP/1.1\r\nHost: a\r\n\r\n".utf8),

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Responses that are refused")
+@Suite("Rejected responses")
 struct RefusedResponseTests {
     @Test("a malformed response is answered 502 and nothing of it reaches the client")
     func nothingReachesClient() async throws {

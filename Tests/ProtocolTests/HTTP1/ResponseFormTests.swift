@@ -2,11 +2,11 @@ import Testing
 
 @testable import Harness
 
-/// How responses of every form reach clients of both versions.
-@Suite("Forms of responses")
+/// How each response framing reaches HTTP/1.0 and HTTP/1.1 clients.
+@Suite("Response framing")
 struct ResponseFormTests {
     @Test(
-        "a response to HEAD has no body, whatever its fields announce",
+        "a response to HEAD has no body, regardless of its headers",
         arguments: [
             "Content-Length: 1000\r\n", "Transfer-Encoding: chunked\r\n", "",
         ]
@@ -27,7 +27,7 @@ struct ResponseFormTests {
     }
 
     @Test(
-        "204 and 304 have no body and the connections go on",
+        "204 and 304 have no body and keep the connections alive",
         arguments: [
             "204 No Content\r\n", "304 Not Modified\r\nContent-Length: 1000\r\n", "304 Not Modified\r\nETag: \"1\"\r\n",
         ]
@@ -51,7 +51,7 @@ struct ResponseFormTests {
         }
     }
 
-    @Test("a response that ends with its connection becomes chunked")
+    @Test("a close-delimited response becomes chunked")
     func untilCloseBecomesChunked() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -68,7 +68,7 @@ struct ResponseFormTests {
         }
     }
 
-    @Test("an HTTP/1.0 response that ends with its connection becomes chunked")
+    @Test("a close-delimited HTTP/1.0 response becomes chunked")
     func untilCloseOfHTTP10() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -83,7 +83,7 @@ struct ResponseFormTests {
     }
 
     @Test(
-        "a response without a known length ends with the connection of an HTTP/1.0 client",
+        "a response of unknown length is close-delimited for an HTTP/1.0 client",
         arguments: [
             "\r\nfirst second",
             "Transfer-Encoding: chunked\r\n\r\n6\r\nfirst \r\n6;x=1\r\nsecond\r\n0\r\nX-Trailer: 1\r\n\r\n",

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Calls of gRPC")
+@Suite("gRPC calls")
 struct CallTests {
     private static let pool = "protocol: h2"
 
@@ -18,7 +18,7 @@ struct CallTests {
 
     private static let begin: Fields = [":status": "200", "content-type": "application/grpc"]
 
-    /// Serves methods by their names, as a service of gRPC does.
+    /// A mock gRPC service that dispatches by method name.
     private static func service(_ name: String = "") throws -> Backend {
         try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() {
@@ -30,7 +30,7 @@ struct CallTests {
                     try frames.sendData(name.isEmpty ? request : Self.message(name), on: stream)
                     try frames.begin(["grpc-status": "0"], stream: stream)
                 case "/shop.Orders/Echo":
-                    // Each message is answered when it comes, and the end by a status.
+                    // Reply to each message as it arrives, and send a status at the end.
                     try frames.begin(Self.begin, stream: stream, isLast: false)
                     var count = 0
                     while !frames.partial(on: stream).isComplete {
@@ -50,7 +50,7 @@ struct CallTests {
         }
     }
 
-    @Test("a unary call comes back with its trailers, and one that fails in a single frame")
+    @Test("a unary call returns its trailers, and a failed call is trailers-only")
     func unary() async throws {
         try await serve(Self.service(), pool: Self.pool) { node in
             let client = try FrameClient(node.endpoint)
@@ -67,7 +67,7 @@ struct CallTests {
     }
 
     @Test(
-        "trailers go on whatever their names, and of too many of them the status and its message",
+        "all trailers are forwarded, or just the status and message if there are too many",
         arguments: [0, 10, 30, 100]
     )
     func trailers(kilobytes: Int) async throws {
@@ -97,7 +97,7 @@ struct CallTests {
         }
     }
 
-    @Test("trailers of a request go on whatever their names, and as long as a head may be")
+    @Test("request trailers are forwarded up to the header size limit")
     func requestTrailers() async throws {
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() {
@@ -120,7 +120,7 @@ struct CallTests {
         }
     }
 
-    @Test("a call beyond a rate limit is told RESOURCE_EXHAUSTED")
+    @Test("a rate-limited call gets RESOURCE_EXHAUSTED")
     func rateLimit() async throws {
         try await serve(Self.service(), listener: "rate_limit: {requests: 1, per: 1h}", pool: Self.pool) { node in
             let client = try FrameClient(node.endpoint)
@@ -129,12 +129,12 @@ struct CallTests {
         }
     }
 
-    @Test("messages go both ways as they come, on one stream")
+    @Test("bidirectional streaming forwards messages as they arrive")
     func bothWays() async throws {
         try await serve(Self.service(), pool: Self.pool) { node in
             let client = try FrameClient(node.endpoint)
             let stream = try client.begin(Self.call("Echo"), isLast: false)
-            // The answer begins before the first message.
+            // The response headers arrive before the first message.
             try client.read { $0.partial(on: stream).fields != nil }
             var expected = ""
             for text in ["a", "bc", "def"] {
@@ -161,7 +161,7 @@ struct CallTests {
         }
     }
 
-    @Test("what the node answers itself is a status of gRPC, in a single frame, and the log has it")
+    @Test("a local error is a trailers-only gRPC status and is logged")
     func ownAnswers() async throws {
         let slow = try Backend.framed { frames, _ in
             while try frames.nextRequest() != nil {}
@@ -188,7 +188,7 @@ struct CallTests {
                 #expect(answer.status == 200 && answer["grpc-status"] == status && answer.isAlone, "\(path)")
                 #expect(answer["content-type"] == "application/grpc" && answer["proxy-status"] != nil)
             }
-            // gRPC-Web has its own ways.
+            // This does not apply to gRPC-Web.
             let other = FrameClient.request("POST", "/none", ("content-type", "application/grpc-web"))
             #expect(try client.exchange(other).status == 404)
             await node.beginEnd()
@@ -200,14 +200,14 @@ struct CallTests {
         #expect(!lines[3].contains("grpc_status"))
     }
 
-    @Test("a quiet call lives as long as its pool says, and is told when that is over")
+    @Test("an idle call lasts until the pool's timeout and then gets a status")
     func quietCalls() async throws {
         let isWaiting = Monitor(false)
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() {
                 if frames.partial(on: stream)[":path"] == "/late" {
                     isWaiting.update { $0 = true }
-                    // Nothing is said on either side until the client says more.
+                    // Both sides are idle until the client sends data.
                     try frames.read { !$0.partial(on: stream).body.isEmpty }
                 }
                 try frames.begin(Self.begin, stream: stream, isLast: false)
@@ -220,7 +220,7 @@ struct CallTests {
             let fields = FrameClient.request("POST", "/late", ("content-type", "application/grpc"), ("te", "trailers"))
             let stream = try client.begin(fields, isLast: false)
             try isWaiting.wait("the call") { $0 }
-            // As long as the body's time is, and more.
+            // Wait for longer than the body timeout.
             #expect(try node.exchange("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n").status == 408)
             try client.sendData(Self.message("b"), on: stream)
             let answer = try client.answer(on: stream)
@@ -229,7 +229,7 @@ struct CallTests {
         }
     }
 
-    @Test("checks of type grpc ask the health service, at whatever port", arguments: [false, true])
+    @Test("gRPC health checks call the health service on any port", arguments: [false, true])
     func checks(isPortNamed: Bool) async throws {
         let state = Monitor<UInt8>(1)
         let services = Monitor<Set<String>>([])

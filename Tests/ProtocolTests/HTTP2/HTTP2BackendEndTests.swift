@@ -4,11 +4,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("The end of HTTP/2 connections to backends, and what they refuse")
+@Suite("GOAWAY and refused streams from HTTP/2 backends")
 struct HTTP2BackendEndTests {
     private static let pool = "protocol: h2"
 
-    @Test("what the backend did not look at is sent again, whatever its method", arguments: ["reset", "goaway"])
+    @Test("an unprocessed request is retried regardless of its method", arguments: ["reset", "goaway"])
     func refused(how: String) async throws {
         let backend = try Backend.framed { frames, connection in
             while let stream = try frames.nextRequest() {
@@ -29,7 +29,7 @@ struct HTTP2BackendEndTests {
         }
     }
 
-    @Test("an answer whose end comes in a frame of its own costs no reset")
+    @Test("END_STREAM in a separate frame causes no reset")
     func separateEnd() async throws {
         let resets = Monitor(0)
         let backend = try Backend.framed { frames, _ in
@@ -37,7 +37,7 @@ struct HTTP2BackendEndTests {
                 if frames.partial(on: stream - 2).reset != nil { resets.update { $0 += 1 } }
                 try frames.begin([":status": "200", "content-length": "2"], stream: stream, isLast: false)
                 try frames.sendData("ok", on: stream)
-                // Whoever has the answer by then may have asked for the next one.
+                // The client may send its next request before END_STREAM arrives.
                 usleep(2_000)
                 try frames.sendData("", on: stream, isLast: true)
             }
@@ -50,7 +50,7 @@ struct HTTP2BackendEndTests {
         #expect(backend.record.now.connections == 1)
     }
 
-    @Test("a backend that says goodbye finishes what it has")
+    @Test("open streams finish after a backend's GOAWAY")
     func goodbye() async throws {
         let gate = Gate()
         let backend = try Backend.framed { frames, connection in
@@ -67,7 +67,7 @@ struct HTTP2BackendEndTests {
             let first = try node.client()
             try first.send(Request.get())
             try backend.record.wait("the first connection") { $0.connections == 1 }
-            // Once the node has heard of it.
+            // Wait until the node has received the GOAWAY.
             while try node.get().text != "1" {}
             gate.open()
             #expect(try first.response().text == "0")
@@ -86,20 +86,20 @@ struct HTTP2BackendEndTests {
         }
     }
 
-    @Test("a request that crosses the backend's goodbye goes over another connection", arguments: [false, true])
+    @Test("a request that races with GOAWAY is sent on another connection", arguments: [false, true])
     func crossedGoodbye(isBusy: Bool) async throws {
         let gate = Gate()
         let isHeld = Monitor(false)
         let backend = try Backend.framed { frames, connection in
             var held: Int?
             while let stream = try frames.nextRequest() {
-                // 204, as HPACK's own table has it.
+                // Status 204 from the HPACK static table.
                 let answer = Frame(type: Frame.Kind.headers, flags: 5, stream: stream, payload: [0x89])
                 if frames.partial(on: stream)[":path"] == "/held" {
                     held = stream
                     isHeld.update { $0 = true }
                 } else if connection.index == 0 {
-                    // Read together: the answer makes the node give the next request a stream, just before the goodbye.
+                    // Both arrive in one read: the response makes the node open the next stream just before the GOAWAY.
                     let goodbye = Frame.number(stream, 4) + Frame.number(0, 4)
                     try frames.send(answer, Frame(type: Frame.Kind.goAway, payload: goodbye))
                     guard let held else { continue }
@@ -125,13 +125,13 @@ struct HTTP2BackendEndTests {
         }
     }
 
-    @Test("a request whose stream is due when its connection ends goes over another connection")
+    @Test("a request waiting for a stream moves to another connection when its connection closes")
     func crossedEnd() async throws {
         let backend = try Backend.framed { frames, connection in
             guard let stream = try frames.nextRequest() else { return }
             if connection.index == 0 {
-                // The answer and the end come as one, so that the node hears of both before it opens the next stream. What was
-                // sent earlier must not wake it: it might then read the answer before it hears of the end.
+                // The node must see the response and the close together, before it opens the next stream. Wait until it
+                // has read earlier data, which could otherwise wake it too soon.
                 try frames.awaitReading()
                 let descriptor = connection.stream.descriptor
                 TestSocket.set(CInt(TCP_CORK), to: 1, level: CInt(IPPROTO_TCP), on: descriptor)
@@ -148,7 +148,7 @@ struct HTTP2BackendEndTests {
         }
     }
 
-    @Test("a backend that refused a burst gets no more on its next connections than it takes")
+    @Test("a backend's stream limit is remembered for new connections after a refused burst")
     func burst() async throws {
         let count = Monitor(0)
         let gate = Gate()

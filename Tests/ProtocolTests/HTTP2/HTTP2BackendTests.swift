@@ -7,7 +7,7 @@ import Testing
 struct HTTP2BackendTests {
     private static let pool = "protocol: h2"
 
-    @Test("a node behind a node: HTTP/2 in between changes nothing that a client sees")
+    @Test("HTTP/2 between two nodes is transparent to the client")
     func throughANode() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -53,7 +53,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("fields that one side keeps out of compression tables are kept out of the other side's")
+    @Test("never-indexed headers stay never-indexed in both directions")
     func secretFields() async throws {
         @Sendable func section(_ fields: Fields, _ name: String) -> Frame {
             let field = [0x10] + Fields.text(Array(name.utf8)) + Fields.text([0x61])
@@ -74,7 +74,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("exchanges share a connection up to its limit, and the backend's")
+    @Test("requests share a connection up to the configured and the backend's stream limit")
     func sharing() async throws {
         let count = Monitor(0)
         let gate = Gate()
@@ -95,7 +95,7 @@ struct HTTP2BackendTests {
             }
         }
         try await serve(backend, pool: Self.pool) { node in
-            // The backend has told its limit by then.
+            // The backend has announced its limit by then.
             #expect(try node.get("/first").status == 204)
             let clients = try (0..<6).map { _ in try node.client() }
             for client in clients { try client.send(Request.get("/held")) }
@@ -106,7 +106,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("what is no response is answered 502")
+    @Test("a malformed response gets 502")
     func malformedResponses() async throws {
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() {
@@ -141,7 +141,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("a client that goes away costs its stream, not the connection")
+    @Test("a client disconnect resets its stream but keeps the connection")
     func clientGone() async throws {
         let resets = Monitor<[Int]>([])
         let isSeen = Monitor(false)
@@ -168,7 +168,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("nginx is spoken to over TLS by ALPN and by prior knowledge, and one that does not agree is none")
+    @Test("h2 to nginx works with ALPN and prior knowledge, and fails if it is not negotiated")
     func nginx() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -195,11 +195,11 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("a server of TLS that agrees on no protocol is told nothing")
+    @Test("nothing is sent to a TLS server that negotiates no protocol")
     func noProtocol() async throws {
         let authority = try Authority()
         defer { authority.remove() }
-        // It would wait for a request of HTTP/1.
+        // The server would wait for an HTTP/1 request.
         let server = try SecureServer(authority.issue("b", "IP:127.0.0.1"), in: authority.directory, "-www")
         defer { server.stop() }
         let yaml = """
@@ -218,7 +218,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("a request's head that no frame holds goes on in several")
+    @Test("a large request head is split into CONTINUATION frames")
     func largeRequest() async throws {
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() { try frames.begin([":status": "204"], stream: stream) }
@@ -229,7 +229,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("checks speak HTTP/2 too")
+    @Test("health checks use HTTP/2 too")
     func checks() async throws {
         let status = Monitor("200")
         let backend = try Backend.framed { frames, _ in
@@ -249,7 +249,7 @@ struct HTTP2BackendTests {
         }
     }
 
-    @Test("copies for another pool go over HTTP/2 where that speaks it")
+    @Test("mirrored requests use HTTP/2 if the mirror pool does")
     func mirror() async throws {
         let paths = Monitor<[String]>([])
         let copies = try Backend.framed { frames, _ in

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Tunnels over HTTP/2 to backends")
 struct HTTP2BackendTunnelTests {
-    /// Takes tunnels, if it says so, and sends back what comes through each.
+    /// An echo backend whose `settings` may enable extended CONNECT.
     private func backend(_ settings: KeyValuePairs<Int, Int>, _ asked: Monitor<Fields?>) throws -> Backend {
         let settings = Dictionary(uniqueKeysWithValues: settings.map { ($0, $1) })
         return try Backend { connection in
@@ -24,12 +24,12 @@ struct HTTP2BackendTunnelTests {
         }
     }
 
-    @Test("clients of both versions get theirs from a backend that takes them")
+    @Test("HTTP/1.1 and HTTP/2 clients can tunnel to a backend with extended CONNECT")
     func bothVersions() async throws {
         let asked = Monitor<Fields?>(nil)
         try await serve(backend([8: 1], asked), pool: "protocol: h2") { node in
             let old = try node.client()
-            // With the right proof.
+            // This verifies Sec-WebSocket-Accept too.
             _ = try old.webSocket("/a?b=1")
             let fields = try #require(asked.now)
             #expect(fields.first(name: ":method") == "CONNECT" && fields.first(name: ":protocol") == "websocket")
@@ -49,10 +49,10 @@ struct HTTP2BackendTunnelTests {
         }
     }
 
-    @Test("a backend that takes none over HTTP/2 is asked over HTTP/1.1")
+    @Test("a backend without extended CONNECT gets an HTTP/1.1 upgrade")
     func overText() async throws {
         let backend = try Backend { connection in
-            // The node speaks HTTP/2 by its first connection, and then knows better.
+            // The node's first connection uses HTTP/2, and later ones fall back.
             guard connection.index > 0 else {
                 _ = try? FrameClient(serving: connection.stream, settings: [8: 0]).nextRequest()
                 return
@@ -73,11 +73,11 @@ struct HTTP2BackendTunnelTests {
         }
     }
 
-    @Test("a backend that takes none in any way is not asked for a stream")
+    @Test("no stream is opened to a backend without any tunnel support")
     func notAnnounced() async throws {
         let asked = Monitor<Fields?>(nil)
         try await serve(backend([:], asked), pool: "protocol: h2") { node async throws in
-            // What follows on such a connection may belong to the protocol that is not there.
+            // The connection closes, since further bytes may belong to the requested protocol.
             #expect(try node.exchange(WebSocket.request()).faults(asOwn: 501, "http_request_error", closes: true) == [])
             let client = try FrameClient(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
@@ -86,7 +86,7 @@ struct HTTP2BackendTunnelTests {
         }
     }
 
-    @Test("a node behind a node: HTTP/2 in between changes nothing for a WebSocket")
+    @Test("HTTP/2 between two nodes is transparent to a WebSocket")
     func throughANode() async throws {
         let backend = try Backend.echoing()
         try await serveByTwoNodes(backend) { node in
@@ -105,7 +105,7 @@ struct HTTP2BackendTunnelTests {
         }
     }
 
-    @Test("a backend that breaks off ends the client's connection, behind all that it had sent")
+    @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
         let gate = Gate()
         let backend = try Backend { connection in

@@ -6,13 +6,13 @@ import Testing
 
 @Suite("HTTP/2 from clients")
 struct HTTP2ClientTests {
-    /// What curl does, with the version of HTTP that it spoke at the end.
+    /// Runs curl and returns its output followed by the HTTP version.
     private func curl(_ words: String...) throws -> String {
         let common = ["curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}"]
         return try Peer(words: common + words).end().text
     }
 
-    @Test("over TLS curl agrees on h2, unless it, or the listener, does not want to")
+    @Test("curl negotiates h2 over TLS unless it or the listener disables it")
     func byALPN() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -51,7 +51,7 @@ struct HTTP2ClientTests {
         }
     }
 
-    @Test("without TLS a client may begin with HTTP/2, and others speak HTTP/1.1 at the same port")
+    @Test("h2c with prior knowledge and HTTP/1.1 share a port")
     func byPriorKnowledge() async throws {
         let backend = try Backend.answering(Answer.ok("ok", "X-From: b"))
         try await serve(backend) { node in
@@ -66,7 +66,7 @@ struct HTTP2ClientTests {
         }
     }
 
-    @Test("the preface may come byte by byte, and what only begins like it is refused")
+    @Test("the preface may arrive byte by byte, and a near match is rejected")
     func preface() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -88,7 +88,7 @@ struct HTTP2ClientTests {
             #expect(head[3] == Frame.Kind.settings && head[4] == 0)
             let other = try node.client()
             #expect(try other.exchange("PRI * HTTP/2.0\r\n\r\nGET / HTTP/1.1\r\n\r\n").status == 400)
-            // It is no request, so it cannot be the second one.
+            // The preface is valid only at the start of a connection.
             let late = try node.client()
             #expect(try late.get().status == 200)
             try late.send(FrameClient.preface)
@@ -164,7 +164,7 @@ struct HTTP2ClientTests {
         }
     }
 
-    @Test("a client that waits to be told to go on is")
+    @Test("a client that expects 100 Continue gets it")
     func expectation() async throws {
         let backend = try Backend { connection in
             while var request = try connection.head() {
@@ -182,7 +182,7 @@ struct HTTP2ClientTests {
         }
     }
 
-    @Test("streams are served at the same time, and each goes to its own backend's connection")
+    @Test("streams are served concurrently on separate backend connections")
     func concurrency() async throws {
         let gate = Gate()
         let backend = try Backend { connection in

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("The end of HTTP/2 connections")
+@Suite("Draining HTTP/2 connections")
 struct HTTP2DrainTests {
-    @Test("clients are told first that the node ends; requests on their way and in flight are answered")
+    @Test("shutdown sends GOAWAY first and completes requests in transit and in flight")
     func drain() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -21,15 +21,15 @@ struct HTTP2DrainTests {
             try client.read { !$0.goAways.isEmpty }
             #expect(client.goAways.first?.last == Int(Int32.max) && client.goAways.first?.code == 0)
             #expect(try client.exchange(FrameClient.request("GET", "/late")).text == "/late")
-            // From the second word on nothing new is served.
+            // No new stream is served after the second GOAWAY.
             try client.read { $0.goAways.count == 2 }
             #expect(client.goAways.last?.last == 3)
             let refused = try client.begin(FrameClient.request("POST", "/refused"), isLast: false)
             try client.sendData("for nobody", on: refused)
             try client.read { $0.partial(on: refused).reset != nil }
-            // REFUSED_STREAM: the client may ask elsewhere.
+            // REFUSED_STREAM lets the client retry elsewhere.
             #expect(client.partial(on: refused).reset == 7)
-            // What was on its way for it harms nobody.
+            // Data in transit for the refused stream is ignored.
             try client.sendData("either", on: refused, isLast: true)
             gate.open()
             #expect(try client.answer(on: held).text == "/held")
@@ -65,7 +65,7 @@ struct HTTP2DrainTests {
         }
     }
 
-    @Test("a removed listener's connections are told to end by the request that comes next, and then do")
+    @Test("a removed listener's connections get GOAWAY on their next request and then close")
     func removedListener() async throws {
         let backend = try Backend.answering()
         let yaml = { (name: String) in

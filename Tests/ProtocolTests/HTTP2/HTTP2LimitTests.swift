@@ -3,12 +3,12 @@ import Testing
 
 @testable import Harness
 
-@Suite("Limits of HTTP/2")
+@Suite("HTTP/2 limits")
 struct HTTP2LimitTests {
     /// ENHANCE_YOUR_CALM.
     private static let calm = 11
 
-    /// Sends something again and again until the node has had enough, and gives the code that it says then.
+    /// Repeats `send` until the node closes the connection, and returns the GOAWAY error code.
     private func code(_ client: FrameClient, after send: (Int) throws -> Void) throws -> Int? {
         for index in 0..<200_000 {
             do { try send(index) } catch WireError.reset { break }
@@ -17,7 +17,7 @@ struct HTTP2LimitTests {
         return client.goAways.last?.code
     }
 
-    @Test("the client is told of its limits, and has more streams refused")
+    @Test("limits are announced in SETTINGS, and excess streams are refused")
     func settings() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -28,7 +28,7 @@ struct HTTP2LimitTests {
             let client = try FrameClient(node.endpoint)
             try client.read { $0.settings[3] == 3 }
             #expect(client.settings[6] == 2_048 + 320)
-            // The limit holds once the client has confirmed it.
+            // The limit applies once the client has acknowledged it.
             for _ in 0..<3 { try client.begin(FrameClient.request()) }
             try backend.record.wait("all requests") { $0.requests.count == 3 }
             try client.begin(FrameClient.request())
@@ -58,7 +58,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that gives up on request after request is cut off, one that waits for most is not")
+    @Test("a rapid reset attack is disconnected, but occasional resets are not")
     func rapidReset() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -84,7 +84,7 @@ struct HTTP2LimitTests {
     }
 
     @Test(
-        "floods of frames that cost work and bring nothing end the connection",
+        "a flood of control frames closes the connection",
         arguments: ["ping", "settings", "priority"]
     )
     func controlFrames(kind: String) async throws {
@@ -102,7 +102,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a header section that goes on and on ends the connection", arguments: [[], [0x10, 1, 0x78, 1, 0x79]])
+    @Test("a CONTINUATION flood closes the connection", arguments: [[], [0x10, 1, 0x78, 1, 0x79]])
     func continuation(payload: [UInt8]) async throws {
         try await serve(.answering()) { node in
             let client = try FrameClient(node.endpoint)
@@ -114,7 +114,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that never takes its response is given up")
+    @Test("a client that never opens its window times out")
     func tinyWindow() async throws {
         let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 200ms}") { node in
@@ -126,13 +126,13 @@ struct HTTP2LimitTests {
         }
     }
 
-    /// Lets the time pass that a node gives clients for their first word.
+    /// Waits for the duration of the node's head timeout.
     private func letTimePass(_ node: RunningNode) throws {
         let silent = ByteStream(try TestSocket.connect(node.endpoint))
         while try silent.fill() {}
     }
 
-    @Test("a client that takes its response byte by byte keeps its stream")
+    @Test("a client that reads its response byte by byte keeps its stream")
     func slowReader() async throws {
         let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000)))
         try await serve(backend, listener: "timeouts: {idle: 2s, head: 500ms}") { node in
@@ -148,7 +148,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that takes its response byte by byte is given up where a rate is asked for")
+    @Test("a client that reads slower than min_rate is disconnected")
     func slowerThanAllowed() async throws {
         let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 1_000_000)))
         let listener = "limits: {min_rate: 1KiB}\ntimeouts: {idle: 1s, head: 300ms}"
@@ -166,7 +166,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that allows its stream more and its connection nothing is given up")
+    @Test("a client that opens only its stream window, not its connection window, times out")
     func emptyGrants() async throws {
         let backend = try Backend.answering(Answer.ok(String(repeating: "x", count: 100_000)))
         try await serve(backend, listener: "timeouts: {idle: 1s, head: 300ms}") { node in
@@ -184,7 +184,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that says nothing, or nothing more, is told goodbye")
+    @Test("a silent or idle client gets GOAWAY")
     func idle() async throws {
         try await serve(.answering(), listener: "timeouts: {idle: 200ms, head: 200ms}") { node in
             let silent = try FrameClient(node.endpoint)
@@ -197,7 +197,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("what is no frame of HTTP/2 ends the connection with its reason")
+    @Test("an invalid frame closes the connection with the matching error code")
     func nonsense() async throws {
         try await serve(.answering()) { node in
             let frames: [(Frame, Int)] = [
@@ -217,7 +217,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a client that reads nothing of what it asked for loses its connection")
+    @Test("a client that does not read its socket is disconnected")
     func unreadSocket() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -229,7 +229,7 @@ struct HTTP2LimitTests {
         let timeouts = "timeouts: {idle: 200ms}"
         let admin = "admin: {address: \"127.0.0.1:0\"}"
         try await serve(backend, listener: timeouts, pool: timeouts, rest: admin) { node in
-            // SETTINGS_INITIAL_WINDOW_SIZE: there is room for all but in the sockets.
+            // With the maximum SETTINGS_INITIAL_WINDOW_SIZE, only the socket buffers limit sending.
             let client = try FrameClient(node.endpoint, settings: [4: Int(Int32.max)])
             try client.grant(1 << 30, on: 0)
             try client.begin(FrameClient.request())

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Harness
 
-@Suite("Whose the requests of HTTP/2 are")
+@Suite("Client identity over HTTP/2")
 struct HTTP2OriginTests {
     @Test(
-        "a PROXY header counts for all streams of its connection, and connections to backends are kept for its client"
+        "a PROXY header applies to all streams, and backend connections are reserved for its client"
     )
     func proxyHeader() async throws {
         let backend = try Backend { connection in
@@ -36,7 +36,7 @@ struct HTTP2OriginTests {
         }
     }
 
-    @Test("a backend's connection that a stream has logged in serves only streams of the same connection")
+    @Test("a backend connection with connection-based authentication serves only that client connection")
     func connectionLogin() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in

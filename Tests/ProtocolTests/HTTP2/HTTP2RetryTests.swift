@@ -13,7 +13,7 @@ struct HTTP2RetryTests {
         }
     }
 
-    @Test("an answer whose status is a reason is nobody's, and another backend is asked")
+    @Test("a response with a retryable status is discarded and another backend is tried")
     func unwantedAnswer() async throws {
         let attempts = Monitor(0)
         let script: Backend.FrameScript = { frames, _ in
@@ -32,7 +32,7 @@ struct HTTP2RetryTests {
         }
     }
 
-    @Test("when the second of two backends answers first, the first one's stream is reset")
+    @Test("when a hedged request wins, the original stream is reset")
     func hedge() async throws {
         let attempts = Monitor(0)
         let resets = Monitor<[Int]>([])
@@ -56,7 +56,7 @@ struct HTTP2RetryTests {
         }
     }
 
-    @Test("a stream that the backend resets is its failure, however long its connection has served")
+    @Test("a stream reset counts as a backend failure even on a reused connection")
     func reset() async throws {
         let attempts = Monitor(0)
         let backend = try Backend.framed { frames, _ in

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Streams of HTTP/2")
+@Suite("HTTP/2 streams")
 struct HTTP2StreamTests {
-    @Test("a response before the request's end is given whole, and then the rest is refused without blame")
+    @Test("an early response is delivered in full, and then the stream is reset with NO_ERROR")
     func earlyResponse() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -20,13 +20,13 @@ struct HTTP2StreamTests {
             try client.read { $0.partial(on: stream).reset != nil }
             let answer = client.partial(on: stream)
             #expect(answer.text == "enough" && answer.isComplete && answer.reset == 0)
-            // What was on its way is no fault.
+            // Data that was in transit is not an error.
             try client.sendData("def", on: stream, isLast: true)
             #expect(try client.exchange(FrameClient.request("GET", "/")).reset == nil)
         }
     }
 
-    @Test("an answer's head that no frame holds goes on in several")
+    @Test("a large response head is split into CONTINUATION frames")
     func largeHead() async throws {
         let cookie = "Set-Cookie: a=\(String(repeating: "x", count: 4_000))\r\n"
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\(String(repeating: cookie, count: 12))\r\n"
@@ -37,7 +37,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a malformed request is answered 400 and costs its stream alone; no backend sees it")
+    @Test("a malformed request gets 400, affects only its stream and reaches no backend")
     func malformed() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -62,7 +62,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a body of another length than was said never becomes a whole request")
+    @Test("a body that contradicts Content-Length never completes at the backend")
     func wrongLength() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil { try connection.send(Answer.ok()) }
@@ -78,7 +78,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a client that gives up ends its request at the backend")
+    @Test("a client's stream reset aborts the backend request")
     func givingUp() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -93,7 +93,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a response that breaks off resets its stream")
+    @Test("a truncated response resets its stream")
     func brokenResponse() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -106,7 +106,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a client is granted no more of its body than the backend takes")
+    @Test("upload flow control follows the backend's reads")
     func upload() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -135,11 +135,11 @@ struct HTTP2StreamTests {
                 }
             }
             try sendMore()
-            // The kernel's buffers and the node's take some of it; then there is nothing for a PING's time.
+            // Send until the kernel and node buffers are full and a PING round trip brings no window update.
             var before = -1
             while before != sent {
                 before = sent
-                // What was granted may come behind the first answer, and comes before the second.
+                // A window update may follow the first PING reply, but precedes the second.
                 for _ in 0..<2 {
                     let pongs = client.pongs
                     try client.send(Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8)))
@@ -158,7 +158,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("a backend waits for a client that grants no window, and other streams do not")
+    @Test("a closed stream window blocks its backend but not other streams")
     func download() async throws {
         let size = 40_000_000
         let sent = Monitor(0)
@@ -181,7 +181,7 @@ struct HTTP2StreamTests {
             try client.grant(1 << 30, on: 0)
             let stream = try client.begin(FrameClient.request("GET", "/large"))
             try client.read { $0.partial(on: stream).body.count == 65_535 }
-            // Until the backend is held up, so that nothing comes in the time of so many exchanges.
+            // Wait until the backend sends nothing during several other requests.
             var before = -1
             while before != sent.now {
                 before = sent.now
@@ -193,7 +193,7 @@ struct HTTP2StreamTests {
         }
     }
 
-    @Test("chunks of a byte each share their frames")
+    @Test("one-byte chunks are coalesced into frames")
     func smallChunks() async throws {
         let body = String(repeating: "1\r\nx\r\n", count: 5_000)
         try await serve(.answering(Answer.chunked + body + "0\r\n\r\n")) { node in
@@ -224,7 +224,7 @@ struct HTTP2StreamTests {
         #expect(lines.last?.reason == "malformed_request")
     }
 
-    @Test("a request that is given up in the moment of its answer costs its stream alone")
+    @Test("a reset that races with the response affects only its stream")
     func crossedReset() async throws {
         let backend = try Backend { connection in
             while let request = try connection.head() {
@@ -236,7 +236,7 @@ struct HTTP2StreamTests {
             let fields = FrameClient.request("POST", "/", ("content-length", "1"))
             let stream = try client.begin(fields, isLast: false)
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            // Read together: the node answers what is not the body, and the stream is gone by then.
+            // These arrive in one read, so the stream is already reset when the node rejects the body.
             try client.send(
                 Frame(type: Frame.Kind.data, stream: stream, payload: [1, 2]),
                 Frame(type: Frame.Kind.reset, stream: stream, payload: Frame.number(8, 4))

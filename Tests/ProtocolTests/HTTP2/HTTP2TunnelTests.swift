@@ -7,7 +7,7 @@ import Testing
 struct HTTP2TunnelTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
-    /// The request for one (RFC 8441 section 4).
+    /// Returns an extended CONNECT request (RFC 8441 section 4).
     static func connect(_ path: String = "/", to name: String = "websocket", _ more: (String, String)...)
         -> Fields
     {
@@ -16,7 +16,7 @@ struct HTTP2TunnelTests {
         return fields
     }
 
-    /// A client that takes all that comes.
+    /// Returns a client that accepts all incoming data.
     private func client(_ node: RunningNode) throws -> FrameClient {
         let client = try FrameClient(node.endpoint, settings: [4: Int(Int32.max)])
         try client.grantAll()
@@ -31,7 +31,7 @@ struct HTTP2TunnelTests {
         return stream
     }
 
-    /// Takes a WebSocket, and then does as the test says.
+    /// Returns a backend that accepts a WebSocket and then runs `script`.
     private func accepting(_ script: @escaping @Sendable (BackendConnection) throws -> Void) throws -> Backend {
         try Backend { connection in
             guard let request = try connection.request() else { return }
@@ -40,7 +40,7 @@ struct HTTP2TunnelTests {
         }
     }
 
-    @Test("a stream becomes a WebSocket, with a backend that speaks HTTP/1.1; others go on beside it")
+    @Test("a stream carries a WebSocket to an HTTP/1.1 backend alongside other streams")
     func echo() async throws {
         let backend = try Backend.echoing("Sec-WebSocket-Protocol: chat\r\n")
         try await serve(backend, listener: "via: apus", rest: Self.admin) { node in
@@ -84,7 +84,7 @@ struct HTTP2TunnelTests {
         }
     }
 
-    @Test("a client that has finished hears the backend out, whenever it finished", arguments: [false, true])
+    @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -108,7 +108,7 @@ struct HTTP2TunnelTests {
         }
     }
 
-    @Test("a backend that has finished hears the client out")
+    @Test("a half-closed backend receives all client data")
     func backendFinishes() async throws {
         let (gate, last) = (Gate(), Monitor<[UInt8]?>(nil))
         let backend = try accepting { connection in
@@ -122,7 +122,7 @@ struct HTTP2TunnelTests {
             let client = try self.client(node)
             let stream = try open(client)
             #expect(try client.answer(on: stream).text == "that is all")
-            // The client is through long before the backend reads.
+            // The client finishes sending long before the backend reads.
             let words = [UInt8](repeating: 121, count: 200_000)
             try client.sendAll(words, on: stream, isLast: true)
             #expect(try client.exchange(FrameClient.request("CONNECT", "a:1")).status == 501)
@@ -135,7 +135,7 @@ struct HTTP2TunnelTests {
         }
     }
 
-    @Test("a backend that breaks off resets the stream, behind all that it had sent")
+    @Test("a backend abort resets the stream after delivering its data")
     func backendBreaks() async throws {
         let gate = Gate()
         let backend = try accepting { connection in
@@ -149,7 +149,7 @@ struct HTTP2TunnelTests {
             try client.read { $0.partial(on: stream).text == "half a mess" }
             gate.open()
             let answer = try client.answer(on: stream)
-            // CANCEL, as a broken connection is told (RFC 8441 section 5).
+            // CANCEL signals a broken connection (RFC 8441 section 5).
             #expect(!answer.isComplete && answer.reset == 8)
         }
     }
@@ -158,11 +158,11 @@ struct HTTP2TunnelTests {
     enum Leaving: CaseIterable {
         case reset
         case closedConnection
-        /// Says no more on the whole connection, as the kernel does for a client that was killed.
+        /// Half-closes the whole connection, as the kernel does for a killed client.
         case finishedConnection
     }
 
-    @Test("a client that leaves takes its tunnel along", arguments: Leaving.allCases)
+    @Test("a client disconnect closes its tunnel", arguments: Leaving.allCases)
     func clientLeaves(how: Leaving) async throws {
         let backend = try accepting { $0.waitForEnd() }
         try await serve(backend, rest: Self.admin) { node in
@@ -179,7 +179,7 @@ struct HTTP2TunnelTests {
         }
     }
 
-    @Test("a tunnel in which nobody says anything ends after its own time, and so does one at the drain's deadline")
+    @Test("a tunnel closes at its idle timeout and at the drain deadline")
     func ends() async throws {
         let silent = try accepting { $0.waitForEnd() }
         try await serve(silent, pool: "timeouts: {tunnel: 200ms}", rest: Self.admin) { node in
@@ -203,9 +203,9 @@ struct HTTP2TunnelTests {
         }
     }
 
-    // MARK: Who may ask, and who may answer
+    // MARK: Upgrade validation
 
-    @Test("whoever asks for what is not there gets no success")
+    @Test("an unsupported tunnel request does not succeed")
     func refused() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -229,7 +229,7 @@ struct HTTP2TunnelTests {
             let client = try self.client(node)
             func status(_ fields: Fields) throws -> Int {
                 let stream = try client.begin(fields, isLast: false)
-                // What belongs to no tunnel is no request either.
+                // Data on a rejected tunnel must not be parsed as a request.
                 try client.sendData("GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n", on: stream)
                 return try client.answer(on: stream).status
             }

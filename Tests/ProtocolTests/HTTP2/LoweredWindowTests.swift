@@ -3,13 +3,13 @@ import Testing
 
 @testable import Harness
 
-/// A window gets there when the other side lowers SETTINGS_INITIAL_WINDOW_SIZE below what a stream has used already (RFC 9113 section
-/// 6.9.2).
-@Suite("Windows of HTTP/2 lowered below what was used")
+/// A window becomes negative when the peer lowers SETTINGS_INITIAL_WINDOW_SIZE below what a stream has used (RFC 9113
+/// section 6.9.2).
+@Suite("Negative HTTP/2 flow control windows")
 struct LoweredWindowTests {
     private static let piece = String(repeating: "x", count: 1_000)
 
-    @Test("what a client gets ends all the same", arguments: [false, true])
+    @Test("a response still ends", arguments: [false, true])
     func client(isTunnel: Bool) async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -27,15 +27,15 @@ struct LoweredWindowTests {
             try client.lowerWindows(to: 0)
             gate.open()
             let answer = try client.answer(on: stream)
-            // No section may end a tunnel.
+            // A tunnel cannot end with a HEADERS frame.
             if isTunnel { #expect(answer.reset == 8) } else { #expect(answer.isComplete && answer.reset == nil) }
-            // The connection goes on.
+            // The connection stays usable.
             let other = try client.begin(FrameClient.request("CONNECT", "a:1"))
             try client.read { $0.partial(on: other).status == 501 }
         }
     }
 
-    @Test("what a client has no window for yet comes before the end of its tunnel")
+    @Test("data blocked by flow control is delivered before the tunnel ends")
     func tail() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -50,7 +50,7 @@ struct LoweredWindowTests {
             try client.lowerWindows(to: 500)
             gate.open()
             try backend.record.wait("the backend's end") { $0.ended == [0] }
-            // By then the node has heard of it.
+            // Give the node time to process the event.
             try await node.until("apus_listener_connections{listener=\"web\"}", is: 1)
             try client.grant(500, on: stream)
             let answer = try client.answer(on: stream)
@@ -58,7 +58,7 @@ struct LoweredWindowTests {
         }
     }
 
-    @Test("an end needs no window of the connection either")
+    @Test("END_STREAM needs no connection window")
     func usedUp() async throws {
         let (gate, count) = (Gate(), 65_535)
         let backend = try Backend { connection in
@@ -82,7 +82,7 @@ struct LoweredWindowTests {
         }
     }
 
-    @Test("windows may be lowered in the moment of an error, with a socket that is full")
+    @Test("windows may be lowered during an error while the socket is full")
     func loweredWithAnError() async throws {
         let (gate, count) = (Gate(), 65_535)
         let backend = try Backend { connection in
@@ -109,7 +109,7 @@ struct LoweredWindowTests {
             try client.read { $0.partial(on: stream).body.count == count }
             gate.open()
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(backend.address)\"}", is: 0)
-            // HEAD, https, a long path that the decoder remembers, and a host; then the same with the path by its number.
+            // HEAD, https, a long path added to the dynamic table and a host; then the same with the path indexed.
             let path = [UInt8(ascii: "/")] + [UInt8](repeating: UInt8(ascii: "~"), count: 3_990)
             let (method, host): ([UInt8], [UInt8]) = ([2, 4] + Array("HEAD".utf8) + [0x86], [1, 1, 0x61])
             let length = [0x7F, UInt8((path.count - 127) & 0x7F | 0x80), UInt8((path.count - 127) >> 7)]
@@ -131,7 +131,7 @@ struct LoweredWindowTests {
         }
     }
 
-    @Test("what a backend gets ends all the same")
+    @Test("a request to a backend still ends")
     func backend() async throws {
         let gate = Gate()
         let backend = try Backend { connection in

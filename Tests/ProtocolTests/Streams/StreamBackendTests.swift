@@ -4,11 +4,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("Backends of streams")
+@Suite("TCP load balancing")
 struct StreamBackendTests {
     private func quoted(_ backends: Backend...) -> [String] { backends.map { "\"\($0.address)\"" } }
 
-    @Test("a backend that refuses, or ends before a word was said, gives way to another", arguments: [true, false])
+    @Test("a backend that refuses or closes before any data is replaced by another", arguments: [true, false])
     func retry(refuses: Bool) async throws {
         let good = try Backend.talking("good")
         let closed = try TestSocket.bind(.ip("127.0.0.1", port: 0))
@@ -22,7 +22,7 @@ struct StreamBackendTests {
         }
     }
 
-    @Test("a backend that has heard a word is not replaced: its end is the client's")
+    @Test("there is no retry once the backend has received data")
     func noRetry() async throws {
         let backends = try (0..<2).map { _ in
             try Backend { connection in
@@ -48,7 +48,7 @@ struct StreamBackendTests {
         }
     }
 
-    @Test("a connection over the limit waits for room as long as the queue lets it")
+    @Test("a connection over the limit is queued until the queue timeout")
     func queue() async throws {
         let backend = try Backend.talking("a")
         let list = ["{address: \"\(backend.address)\", max_connections: 1}"]
@@ -96,7 +96,7 @@ struct StreamBackendTests {
         }
     }
 
-    @Test("hashes go by the client's address, whatever requests are hashed by", arguments: ["ip_hash", "maglev"])
+    @Test("TCP hashing uses the client address regardless of hash_key", arguments: ["ip_hash", "maglev"])
     func byAddress(algorithm: String) async throws {
         let backends = try ["a", "b", "c"].map { try Backend.talking($0) }
         let key = algorithm == "maglev" ? ", hash_key: {header: x-user}" : ""
@@ -123,7 +123,7 @@ struct StreamBackendTests {
                 try connection.send(Answer.status(isUp.now ? "200 Yes" : "503 No"))
             }
         }
-        // As a database has its health beside it: HTTP on another port.
+        // Like many databases, the backend reports its health over HTTP on another port.
         let times = "interval: 20ms, timeout: 9s, unhealthy_threshold: 1"
         let check = "health_check: {port: \(health.port), path: /primary, \(times)}"
         let yaml = streamYAML(quoted(backend), pool: "\(check), on_down: \(onDown)")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Whose streams are")
+@Suite("Client identity of TCP streams")
 struct StreamClientTests {
     /// A backend that reads a line first, and then greets with it.
     private func introduced() throws -> Backend {
@@ -14,7 +14,7 @@ struct StreamClientTests {
         }
     }
 
-    @Test("a backend that speaks first is told of the client before")
+    @Test("a backend that speaks first gets the PROXY header beforehand")
     func announced() async throws {
         let backend = try introduced()
         try await serve(yaml: streamYAML(["\"\(backend.address)\""], pool: "send_proxy: v1"), stopping: [backend]) {
@@ -26,7 +26,7 @@ struct StreamClientTests {
         }
     }
 
-    @Test("what a front says of its client goes on, and what comes behind it too")
+    @Test("an accepted PROXY header's client and the following data are forwarded")
     func accepted() async throws {
         let backend = try introduced()
         let yaml = streamYAML(
@@ -49,7 +49,7 @@ struct StreamClientTests {
         }
     }
 
-    @Test("a front that says nothing is given up")
+    @Test("a proxy that sends no header times out")
     func silentFront() async throws {
         let backend = try introduced()
         let listener = "accept_proxy: [127.0.0.1], timeouts: {head: 100ms}"

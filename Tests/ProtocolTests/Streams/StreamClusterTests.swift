@@ -3,9 +3,9 @@ import Testing
 @testable import Harness
 
 /// What the nodes of a cluster know of each other's connections.
-@Suite("Streams of a cluster")
+@Suite("TCP streams in a cluster")
 struct StreamClusterTests {
-    @Test("a connection takes its backend's place at all nodes, for as long as it lasts")
+    @Test("an open connection counts toward max_connections on all nodes")
     func places() async throws {
         let backend = try Backend.talking("a")
         let pools = "pools: {main: {backends: [{address: \"\(backend.address)\", max_connections: 1}]}}"

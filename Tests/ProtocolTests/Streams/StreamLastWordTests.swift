@@ -4,7 +4,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("What a side of a stream said before its connection broke")
+@Suite("TCP data sent before a connection breaks")
 struct StreamLastWordTests {
     /// Bytes that the other end's kernel has not got yet.
     private static func unsentBytes(_ stream: ByteStream) -> Int {
@@ -13,7 +13,7 @@ struct StreamLastWordTests {
         return ioctl(stream.descriptor, request, &count) == 0 ? Int(count) : 0
     }
 
-    @Test("a slow client gets all of a backend that has gone, and takes nothing more", arguments: [1, 1_000_000])
+    @Test("a slow client gets all data from a closed backend that accepts no more", arguments: [1, 1_000_000])
     func slowClient(said: Int) async throws {
         let connected = Monitor<ByteStream?>(nil)
         let gate = Gate()
@@ -28,7 +28,7 @@ struct StreamLastWordTests {
             let labels = "{listener=\"web\",pool=\"main\",backend=\"\(backend.address)\"}"
             let passed = "apus_stream_sent_bytes_total\(labels)"
             var count = 0
-            // Until the node has a piece that it cannot pass on. By its answer it has done what it could before.
+            // Repeat until the node has data that it cannot forward. A response from it shows that it has caught up.
             repeat {
                 try stream.send([UInt8](repeating: 7, count: 1 << 14))
                 count += 1 << 14
@@ -41,13 +41,13 @@ struct StreamLastWordTests {
             try backend.record.wait("the backend's end") { $0.ended == [0] }
             startThread { try? client.send([UInt8](repeating: 1, count: said)) }
             try await node.until("apus_stream_received_bytes_total\(labels)", isAtLeast: 1)
-            // In its next turn the node hears that nobody took it.
+            // The node sees the write failure in its next event loop iteration.
             #expect(try await node.metric(passed) < count)
             #expect(try client.stream.drainToEnd() == count)
         }
     }
 
-    @Test("a backend that goes as soon as it has spoken is heard")
+    @Test("data from a backend that closes immediately is delivered")
     func briefBackend() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

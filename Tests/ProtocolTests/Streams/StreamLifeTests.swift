@@ -4,12 +4,12 @@ import Testing
 
 @testable import Harness
 
-/// What reloads, drains and the node's end mean for connections that last.
-@Suite("Lives of streams")
+/// The effect of reloads, drains and shutdown on long-lived connections.
+@Suite("TCP stream lifecycle")
 struct StreamLifeTests {
     private func quoted(_ backend: Backend) -> [String] { ["\"\(backend.address)\""] }
 
-    @Test("connections go on over reloads, and are counted where the new pool looks")
+    @Test("connections survive reloads and count toward the new pool's limits")
     func reload() async throws {
         let backend = try Backend.talking("a")
         let list = ["{address: \"\(backend.address)\", max_connections: 1}"]
@@ -26,7 +26,7 @@ struct StreamLifeTests {
         }
     }
 
-    @Test("a listener that becomes one of another protocol, or goes, leaves its connections alone")
+    @Test("connections survive their listener's removal or change of protocol")
     func listeners() async throws {
         let backend = try Backend.talking("a")
         let web = try Backend.answering()
@@ -72,7 +72,7 @@ struct StreamLifeTests {
         }
     }
 
-    @Test("a node that ends waits for its connections")
+    @Test("shutdown waits for open connections")
     func nodeWaits() async throws {
         let backend = try Backend.talking("a")
         let yaml = streamYAML(quoted(backend)) + "\ndrain: {notice: 0s, deadline: 1h}"
@@ -87,7 +87,7 @@ struct StreamLifeTests {
         }
     }
 
-    @Test("at the deadline of its drain a node cuts them off")
+    @Test("connections are closed at the node's drain deadline")
     func nodeDeadline() async throws {
         let backend = try Backend.talking("a")
         let yaml = streamYAML(quoted(backend)) + "\ndrain: {notice: 0s, deadline: 300ms}"

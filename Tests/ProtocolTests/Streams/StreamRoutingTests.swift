@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Streams by the name that TLS clients ask for")
+@Suite("TCP routing by SNI")
 struct StreamRoutingTests {
     private func yaml(_ routes: [String], _ pools: KeyValuePairs<String, String>, listener: String = "") -> String {
         """
@@ -20,7 +20,7 @@ struct StreamRoutingTests {
         """
     }
 
-    /// What a client says that asks for a name, in records of so many bytes.
+    /// Returns a ClientHello with this SNI name, split into records of `size` bytes.
     private static func hello(_ name: String, recordsOf size: Int = 1_000) -> [UInt8] {
         func vector(_ lengthBytes: Int, _ content: [UInt8]) -> [UInt8] {
             let shifts = (0..<lengthBytes).reversed().map { 8 * $0 }
@@ -38,7 +38,7 @@ struct StreamRoutingTests {
         }
     }
 
-    @Test("openssl gets the certificate of the backend that its name or its protocol leads to")
+    @Test("TLS passthrough routes by SNI and ALPN")
     func passthrough() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -61,14 +61,14 @@ struct StreamRoutingTests {
             #expect(web.contains("subject=CN = two"))
             let other = try SecureClient.report(node.port, name: nil, "-alpn", "x-two,http/1.1")
             #expect(other.contains("subject=CN = two"))
-            // TLS is the backend's own: so is what goes over it.
+            // The backend terminates TLS and handles the traffic inside it.
             let client = try SecureClient(node.port, name: "one.example")
             #expect(try client.get().text.hasSuffix("|one.example|"))
             client.stop()
         }
     }
 
-    @Test("the name may come in drops and in many records; the backend gets all bytes")
+    @Test("a fragmented ClientHello is routed and forwarded in full")
     func drops() async throws {
         let backends = try ["named", "rest"].map { name in
             try Backend { connection in
@@ -93,7 +93,7 @@ struct StreamRoutingTests {
         }
     }
 
-    @Test("who speaks no TLS goes the last way at once, and who says nothing after a while")
+    @Test("non-TLS clients take the default route at once, and silent ones after a timeout")
     func plain() async throws {
         let backend = try Backend.talking("a")
         let routes = ["{match: {sni: a.example}, pool: nobody}", "{pool: main}"]
@@ -128,7 +128,7 @@ struct StreamRoutingTests {
         }
     }
 
-    @Test("TLS may end here, and routes go by its name all the same")
+    @Test("SNI routing also works with TLS termination")
     func terminated() async throws {
         let authority = try Authority()
         defer { authority.remove() }

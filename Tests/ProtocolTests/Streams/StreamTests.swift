@@ -4,7 +4,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Streams of tcp listeners")
+@Suite("TCP proxying")
 struct StreamTests {
     private let tcp = "protocol: tcp"
 
@@ -14,7 +14,7 @@ struct StreamTests {
         return [[UInt8]](repeating: pattern, count: count / pattern.count).flatMap { $0 }
     }
 
-    @Test("a backend that speaks first is heard, and talks with its client")
+    @Test("a backend can speak first")
     func greeting() async throws {
         try await serve(.talking("a"), listener: tcp) { node in
             let client = try node.client()
@@ -23,7 +23,7 @@ struct StreamTests {
         }
     }
 
-    @Test("a client that ends its own sending still gets the answer")
+    @Test("a half-closed client still gets the response")
     func clientEnds() async throws {
         let backend = try Backend { connection in
             let question = try connection.stream.readToEnd()
@@ -39,7 +39,7 @@ struct StreamTests {
         }
     }
 
-    @Test("a backend that ends its own sending still hears the client")
+    @Test("a half-closed backend still receives the client's data")
     func backendEnds() async throws {
         let backend = try Backend { connection in
             try connection.send("over")
@@ -65,7 +65,7 @@ struct StreamTests {
         return info[35]
     }
 
-    @Test("the end of a backend that has spoken leaves in one packet with its last bytes")
+    @Test("a backend's FIN is forwarded in the same packet as its last bytes")
     func endWithLastBytes() async throws {
         let backend = try Backend { connection in
             _ = send(connection.stream.descriptor, "hello", 5, CInt(MSG_MORE))
@@ -75,7 +75,7 @@ struct StreamTests {
         try await serve(backend, listener: tcp) { node in
             let client = try node.client()
             #expect(try client.stream.readToEnd() == Array("hello".utf8))
-            // The other one has opened the connection.
+            // The other packet was part of the handshake.
             #expect(Self.packets(client.stream) == 2)
         }
     }
@@ -110,7 +110,7 @@ struct StreamTests {
         }
     }
 
-    @Test("much goes both ways at a time, and comes as it was")
+    @Test("large full-duplex transfers arrive intact")
     func bothWays() async throws {
         let backend = try Backend { connection in
             while let bytes = try connection.stream.readSome() { try connection.send(bytes) }
@@ -126,13 +126,13 @@ struct StreamTests {
         }
     }
 
-    @Test("urgent bytes do not hold up those behind them")
+    @Test("urgent data does not block the bytes after it")
     func urgentBytes() async throws {
         let backend = try Backend { connection in try connection.send(try connection.stream.readToEnd()) }
         try await serve(backend, listener: tcp) { node in
             let client = try node.client()
             try client.send("before ")
-            // TCP has one such byte at a time, which is not among the others.
+            // TCP delivers the urgent byte out of band.
             #expect(send(client.stream.descriptor, "!", 1, CInt(MSG_OOB)) == 1)
             try client.send("and behind")
             client.finish()
@@ -140,7 +140,7 @@ struct StreamTests {
         }
     }
 
-    @Test("a connection over which nothing passes ends after its time")
+    @Test("an idle connection times out")
     func idle() async throws {
         let backend = try Backend.talking("a")
         try await serve(backend, listener: "\(tcp)\ntimeouts: {idle: 200ms}") { node in
@@ -151,7 +151,7 @@ struct StreamTests {
         }
     }
 
-    @Test("who reads slowly gets all in the end, whether the backend is only silent or gone", arguments: [false, true])
+    @Test("a slow reader gets all data, whether the backend is idle or closed", arguments: [false, true])
     func slowReader(isBackendGone: Bool) async throws {
         let bytes = Self.bytes(2_000_000)
         let backend = try Backend { connection in try connection.send(bytes) }
@@ -161,12 +161,12 @@ struct StreamTests {
             let labels = "pool=\"main\",backend=\"\(backend.address)\""
             try await node.until("apus_stream_sent_bytes_total{listener=\"web\",\(labels)}", is: bytes.count)
             if isBackendGone {
-                // By its answer to this the node hears of it.
+                // The backend's reply to this write tells the node that it is gone.
                 try client.send("x")
                 try await node.until("apus_backend_in_flight{\(labels)}", is: 0)
             }
             var read: [UInt8] = []
-            // For longer than nothing may pass, and than a side has to end that nobody hears.
+            // Read for longer than both the idle timeout and the timeout for a broken peer.
             let end = ContinuousClock.now + .seconds(6)
             while ContinuousClock.now < end {
                 read += try client.stream.read(1 << 15)
@@ -177,10 +177,10 @@ struct StreamTests {
         }
     }
 
-    @Test("a client that dies while both sides wait for room is gone for its backend too")
+    @Test("a client that dies while both directions are blocked closes the backend connection")
     func deadClient() async throws {
         let backend = try Backend { connection in
-            // Says all before it listens.
+            // The backend writes everything before it reads.
             try connection.send([UInt8](repeating: 1, count: 64 << 20))
             _ = try connection.stream.readToEnd()
         }

@@ -5,18 +5,18 @@ import Testing
 @testable import Harness
 
 /// Which connections end when a backend is down or drained, and which do not.
-@Suite("Streams of withdrawn backends")
+@Suite("TCP streams of down or drained backends")
 struct StreamWithdrawalTests {
     private func drain(_ backend: String, _ isDrained: Bool, by node: RunningNode) async throws {
         let answer = try await node.put("/v1/pools/main/backends/\(backend)", "{\"drain\": \(isDrained)}")
         #expect(answer.status == 200)
     }
 
-    @Test("a backend that is withdrawn while it is being connected to gives way to another")
+    @Test("a backend drained during the connect is replaced by another")
     func whileConnecting() async throws {
         let slow = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         defer { close(slow) }
-        // Room for one connection: the next one comes about when that has been accepted.
+        // With a backlog of one, the next connect completes only after an accept.
         guard listen(slow, 0) == 0 else { throw WireError.system("listen", errno) }
         let port = TestSocket.port(of: slow)
         let first = try Client(.ip("127.0.0.1", port: port))
@@ -36,7 +36,7 @@ struct StreamWithdrawalTests {
         }
     }
 
-    @Test("while so much is down that all of it is used, connections stay, over reloads too; then they end")
+    @Test("connections survive panic mode, even across reloads, and close when it ends")
     func panic() async throws {
         let names = ["a", "b"]
         let up = Monitor(Set(names))

@@ -4,11 +4,11 @@ import Testing
 @testable import Certificates
 @testable import Harness
 
-@Suite("Ordered certificates")
+@Suite("ACME certificates")
 struct OrderedCertificateTests {
     private static let expiry = 1_900_000_000
 
-    /// What a node has kept that got a certificate for `a.example`.
+    /// Returns the state file of a node that has a certificate for `a.example`.
     private func kept(_ key: SigningKey, of authority: String) throws -> String {
         let pem = try #require(
             OwnCertificate.pem(names: ["a.example"], key: key, validity: 1_700_000_000...Self.expiry)
@@ -26,7 +26,7 @@ struct OrderedCertificateTests {
         return String(decoding: RecordText(records: records).bytes, as: UTF8.self)
     }
 
-    @Test("kept ones are in use at once without their authority, and its questions are answered")
+    @Test("stored certificates are used at once without the CA, and challenges are served")
     func restart() async throws {
         let folder = try PrivateDirectory()
         defer { folder.remove() }

@@ -4,10 +4,10 @@ import Testing
 
 @testable import Harness
 
-/// Requests of the node's own, such as for lists of backends, keys of tokens and certificates.
-@Suite("TLS of the node's own requests")
+/// Requests that Apus originates, such as for backend lists, JWKS and ACME.
+@Suite("TLS trust of the internal HTTP client")
 struct OwnRequestTrustTests {
-    @Test("a file of authorities that has changed counts without a reload, and one that cannot be used is named")
+    @Test("a changed CA file applies without a reload, and an invalid one is reported")
     func changedAuthorities() async throws {
         let (wrong, right) = (try Authority("Wrong"), try Authority("Right"))
         let server = try SecureBackend(try right.issue("server", "IP:127.0.0.1"))
@@ -32,7 +32,7 @@ struct OwnRequestTrustTests {
         }
         #expect(try #require(await failure()).contains(trusted) == false)
         _ = try directory.write("trusted.pem", "no certificate")
-        // A file may be replaced in steps, so the first look tells nothing.
+        // A file may be replaced in steps, so the first check reports nothing.
         _ = await failure()
         #expect(try #require(await failure()).contains("changed certificates cannot be used: \(trusted)"))
         #expect(client.takeRefusal() != nil && client.takeRefusal() == nil)

@@ -17,7 +17,7 @@ struct TLSBackendHostTests {
         """
     }
 
-    /// What nginx answers to a request for a host: the number of its connection and the name in its TLS.
+    /// Requests a host from nginx and returns the status, connection number and SNI name.
     private func ask(_ client: Client, _ host: String) throws -> (status: Int, connection: Substring, name: Substring) {
         let answer = try client.exchange("GET / HTTP/1.1\r\nHost: \(host)\r\n\r\n")
         let parts = answer.text.split(separator: "|", omittingEmptySubsequences: false)
@@ -25,7 +25,7 @@ struct TLSBackendHostTests {
     }
 
     @Test(
-        "a server that compares Host with the name in TLS serves all of its sites",
+        "a backend that requires Host to match SNI serves all its sites",
         arguments: ["http1", "h2", "auto"]
     )
     func sites(spoken: String) async throws {
@@ -52,11 +52,11 @@ struct TLSBackendHostTests {
                 connections[site] = answer.connection
             }
             #expect(Set(connections.values).count == 2)
-            // A third name takes the place of the one that was used the longest ago.
+            // A third name evicts the least recently used connection.
             #expect(try ask(client, "c.sites.example").status == 200)
             #expect(try ask(client, "b.sites.example").connection == connections["b"])
             #expect(try ask(client, "a.sites.example").connection != connections["a"])
-            // The certificate is not for this one.
+            // The certificate does not cover this name.
             #expect(try ask(client, "a.other.example").status == 502)
         }
         try await serve(yaml: yaml(backend.address, tls: "\(ca), server_name: a.sites.example")) { node in
@@ -66,7 +66,7 @@ struct TLSBackendHostTests {
         }
     }
 
-    @Test("a server of TLS 1.2 that knows no ECDHE is reached where the pool names its cipher suite")
+    @Test("a TLS 1.2 backend without ECDHE works if the pool lists its cipher suite")
     func oldCiphers() async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -18,7 +18,7 @@ struct TLSBackendTests {
         """
     }
 
-    /// Runs nginx with a certificate for names, and hands over its address with what signed it.
+    /// Runs nginx with a certificate for these names, and passes it and its CA to `body`.
     private func secured(
         _ names: String,
         _ more: (Authority) -> String = { _ in "" },
@@ -31,7 +31,7 @@ struct TLSBackendTests {
         try await body(backend, authority)
     }
 
-    @Test("a backend is asked for by its name, verified by the pool's authority, and its connection kept")
+    @Test("a backend connection sends SNI, is verified by the pool's CA and is reused")
     func verified() async throws {
         try await secured("DNS:app.example") { backend, authority in
             let tls = "{ca: \(authority.certificate), server_name: app.example}"
@@ -46,7 +46,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("a host name is the name that the certificate must have, an IP address counts where there is none")
+    @Test("the certificate must match the backend's host name, or else its IP address")
     func names() async throws {
         try await secured("DNS:localhost") { backend, authority in
             let tls = "{ca: \(authority.certificate)}"
@@ -68,7 +68,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("a certificate for the address, or with a common name alone, is none for a name")
+    @Test("an IP address or common name in the certificate does not match a host name")
     func addressIsNoName() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -105,7 +105,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("a backend that misses this node's certificate says so after the handshake, and so does the answer")
+    @Test("a missing client certificate is reported even though the alert follows the handshake")
     func refusedLate() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -118,11 +118,11 @@ struct TLSBackendTests {
             let answer = try node.get()
             #expect(answer.status == 502)
             #expect(answer["proxy-status"]?.contains("error=tls_alert_received") == true, "\(answer)")
-            try node.waitForWarning("wants a certificate of this node")
+            try node.waitForWarning("requires a trusted client certificate")
         }
     }
 
-    @Test("a certificate of nobody known, or of another name, is answered 502, and another backend is tried")
+    @Test("an untrusted or mismatched certificate gets 502, and another backend is tried")
     func unverified() async throws {
         let other = try Authority("Another")
         defer { other.remove() }
@@ -143,14 +143,14 @@ struct TLSBackendTests {
             defer { stranger.stop() }
             let tls = "{ca: \(authority.certificate), server_name: app.example}"
             try await serve(yaml: yaml([stranger.address, backend.address], tls: tls)) { node in
-                // A POST too: nothing of it was sent to the one that proved nothing.
+                // A POST is retried too, since nothing was sent to the unverified backend.
                 let posts = try (0..<4).map { _ in try node.exchange(Request.with("POST", body: "x")).status }
                 #expect(posts == [200, 200, 200, 200])
             }
         }
     }
 
-    @Test("without verification any certificate does, and the node says so")
+    @Test("without verification, any certificate is accepted and a warning is logged")
     func withoutVerification() async throws {
         try await secured("DNS:other.example") { backend, _ in
             try await serve(yaml: yaml([backend.address], tls: "{verify: false}")) { node in
@@ -161,7 +161,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("this node shows its certificate where a backend asks for one")
+    @Test("the client certificate is presented when a backend requests one")
     func clientCertificate() async throws {
         let demand: (Authority) -> String = { "ssl_client_certificate \($0.certificate); ssl_verify_client on;" }
         try await secured("DNS:app.example", demand) { backend, authority in
@@ -182,7 +182,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("a backend that speaks no TLS, or nothing, is answered 502 and 504")
+    @Test("a plaintext backend gets 502 and a silent one 504")
     func noHandshake() async throws {
         let plain = try Backend { connection in
             _ = try? connection.stream.fill()
@@ -200,14 +200,14 @@ struct TLSBackendTests {
             let answer = try node.get()
             #expect(answer.status == 504)
             #expect(answer["proxy-status"]?.contains("error=connection_timeout") == true)
-            try node.waitForWarning("did not answer in time")
+            try node.waitForWarning("handshake timed out")
             try silent.record.wait("the connection's end") { $0.ended.count == $0.connections }
         }
         let gone = try Backend { _ in }
         try await serve(yaml: yaml([gone.address], tls: tls), stopping: [gone]) { node in
             let answer = try node.get()
             #expect(answer.status == 502)
-            try node.waitForWarning("closed the connection during the handshake")
+            try node.waitForWarning("connection closed during the handshake")
         }
     }
 
@@ -232,7 +232,7 @@ struct TLSBackendTests {
         }
     }
 
-    @Test("a body that only its connection's end ends is broken when that end is none of TLS's")
+    @Test("a close-delimited body without close_notify counts as truncated")
     func untilClose() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -255,7 +255,7 @@ struct TLSBackendTests {
 }
 
 extension RunningNode {
-    /// Waits until the log says this of a handshake.
+    /// Waits for a handshake warning that contains `text`.
     fileprivate func waitForWarning(_ text: String) throws {
         try self.warnings.wait("a line in the log") { $0.contains { $0.contains(text) } }
     }

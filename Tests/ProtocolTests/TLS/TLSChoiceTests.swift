@@ -2,11 +2,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("What TLS decides by what clients say first")
+@Suite("Negotiation from the ClientHello")
 struct TLSChoiceTests {
     private let admin = #"admin: {address: "127.0.0.1:0"}"#
 
-    @Test("each client gets the kind of key that it can use, whichever comes first")
+    @Test("each client gets a key type it supports, in any certificate order")
     func keyKinds() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -30,7 +30,7 @@ struct TLSChoiceTests {
         }
     }
 
-    @Test("a client that leaves before it has said anything is counted at once, however many certificates there are")
+    @Test("a client that disconnects before its ClientHello is counted at once")
     func goneClient() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -44,7 +44,7 @@ struct TLSChoiceTests {
         }
     }
 
-    @Test("a tcp listener agrees on its backends' protocol, and turns away who offers others alone")
+    @Test("a TCP listener negotiates its configured ALPN protocols and rejects others")
     func applicationProtocols() async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Certificates of clients")
+@Suite("Client certificates")
 struct TLSClientCertificateTests {
-    /// Runs a node that asks clients for certificates of an authority.
+    /// Runs a node that requests client certificates from a test CA.
     private func asking(
         _ backend: Backend,
         mode: String,
@@ -31,7 +31,7 @@ struct TLSClientCertificateTests {
 
     private let spoofed = "X-Forwarded-Client-Cert: Subject=\"CN=root\""
 
-    @Test("who shows one is served and its names are passed on, in place of what a client says of itself")
+    @Test("a client's certificate names are forwarded and replace a spoofed header")
     func shown() async throws {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, _, mine in
@@ -74,7 +74,7 @@ struct TLSClientCertificateTests {
         }
     }
 
-    @Test("an attribute that Envoy has no name for is told by its numbers and bytes")
+    @Test("an attribute unknown to Envoy is written as an OID and hexadecimal bytes")
     func unnamed() async throws {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, _ in
@@ -86,7 +86,7 @@ struct TLSClientCertificateTests {
         }
     }
 
-    @Test("a session is not resumed once the certificate has expired that it began with")
+    @Test("a session is not resumed after its client certificate expires")
     func expired() async throws {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, _ in
@@ -114,7 +114,7 @@ struct TLSClientCertificateTests {
         }
     }
 
-    @Test("a resumed session keeps what was shown")
+    @Test("a resumed session keeps its client certificate")
     func resumed() async throws {
         let backend = try Backend.answering()
         try await asking(backend, mode: "required") { node, authority, mine in
@@ -129,7 +129,7 @@ struct TLSClientCertificateTests {
         }
     }
 
-    @Test("who shows none is turned away where one is required, and served where it is optional")
+    @Test("a client without a certificate is rejected only if one is required")
     func none() async throws {
         let failures = #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#
         let backend = try Backend.answering()
@@ -151,7 +151,7 @@ struct TLSClientCertificateTests {
         #expect(backend.requests.isEmpty)
     }
 
-    @Test("one of another authority is turned away, optional or not", arguments: ["required", "optional"])
+    @Test("a certificate from another CA is rejected, even in optional mode", arguments: ["required", "optional"])
     func wrongAuthority(mode: String) async throws {
         let stranger = try Authority("Stranger")
         defer { stranger.remove() }
@@ -169,7 +169,7 @@ struct TLSClientCertificateTests {
         #expect(backend.requests.isEmpty)
     }
 
-    @Test("without TLS a client's own word is removed as well")
+    @Test("a spoofed certificate header is removed without TLS too")
     func plain() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in

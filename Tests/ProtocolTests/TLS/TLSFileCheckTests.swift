@@ -6,7 +6,7 @@ import Testing
 @testable import Certificates
 @testable import Harness
 
-/// What `apus check` says of certificates and keys.
+/// The diagnostics of `apus check` for certificates and keys.
 @Suite("Checks of TLS files")
 struct TLSFileCheckTests {
     /// Runs with a good certificate.
@@ -20,7 +20,7 @@ struct TLSFileCheckTests {
         TLSFileCheck.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
     }
 
-    @Test("good files have no fault")
+    @Test("valid files have no problems")
     func good() throws {
         try issued { authority, issued in
             #expect(problems(.certificate(issued.certificate)) == [])
@@ -29,7 +29,7 @@ struct TLSFileCheckTests {
         }
     }
 
-    @Test("a certificate out of its time is an error to a check, and a warning to a node that has others to serve")
+    @Test("an expired or premature certificate is an error in a check and a warning at startup")
     func times() throws {
         try issued { authority, issued in
             for (days, words) in [(6, "expired on "), (-1, "is not valid before ")] {
@@ -42,7 +42,7 @@ struct TLSFileCheckTests {
         }
     }
 
-    @Test("all certificates of a file are looked at, and their order")
+    @Test("all certificates in a file and their order are checked")
     func chains() throws {
         let other = try Authority("Another")
         defer { other.remove() }
@@ -62,11 +62,11 @@ struct TLSFileCheckTests {
             #expect(late.last?.message.hasPrefix(second) == true, "\(late)")
             let turned = try problemsOf(mine + leaf)
             #expect(turned.count == 1 && turned.first?.isWarning == false)
-            let order = "\(path): the certificates' order is wrong: number 2 (a) must be the first"
+            let order = "\(path): wrong chain order: certificate 2 (a) must be the first"
             #expect(turned.first?.message.hasPrefix(order) == true, "\(turned)")
             let stranger = try problemsOf(leaf + theirs)
             #expect(stranger.count == 1 && stranger.first?.isWarning == true)
-            #expect(stranger.first?.message.contains("2 (Another) has not issued the one before it") == true)
+            #expect(stranger.first?.message.contains("2 (Another) did not issue the one before it") == true)
             let bundle = try authority.directory.write("bundle", mine + theirs)
             #expect(problems(.authorities(bundle)) == [])
             let old = problems(.authorities(bundle), days: 11)
@@ -74,7 +74,7 @@ struct TLSFileCheckTests {
         }
     }
 
-    @Test("what cannot be read, or is something else, is told with its remedy")
+    @Test("an unreadable or invalid file is reported with a remedy")
     func unusable() throws {
         try issued { authority, issued in
             let none = "\(authority.directory.path)/none"
@@ -86,38 +86,38 @@ struct TLSFileCheckTests {
                         == [FileProblem("\(none): cannot be read: No such file or directory; check the path")]
                 )
             }
-            #expect(problems(.certificate(issued.key)).first?.message.contains("holds no certificate in PEM") == true)
+            #expect(problems(.certificate(issued.key)).first?.message.contains("contains no PEM certificate") == true)
             let mixedUp = problems(.key(issued.certificate, certificate: issued.certificate))
-            #expect(mixedUp.first?.message.contains("holds no private key in PEM") == true)
+            #expect(mixedUp.first?.message.contains("contains no readable PEM private key") == true)
             let folder = problems(.certificate(authority.directory.path))
-            #expect(folder.first?.message.hasSuffix("is no file; give the path of a file") == true)
+            #expect(folder.first?.message.hasSuffix("is not a regular file; check the path") == true)
             let pipe = "\(authority.directory.path)/pipe"
             try #require(mkfifo(pipe, 0o600) == 0)
             for path in [pipe, "/dev/zero"] {
                 for file in [ConfiguredFile.certificate(path), .key(path, certificate: path), .authorities(path)] {
-                    #expect(problems(file) == [FileProblem("\(path): is no file; give the path of a file")])
+                    #expect(problems(file) == [FileProblem("\(path): is not a regular file; check the path")])
                 }
             }
             let sealed = "\(authority.directory.path)/sealed.key"
             _ = try Peer("openssl", "ec", "-in", issued.key, "-out", sealed, "-aes256", "-passout", "pass:secret").end()
             let locked = problems(.key(sealed, certificate: issued.certificate))
-            #expect(locked.first?.message.hasSuffix("write one without a passphrase") == true)
+            #expect(locked.first?.message.hasSuffix("use one without a passphrase") == true)
             let large = try authority.directory.write("large", String(repeating: "x", count: 2 << 20))
-            #expect(problems(.certificate(large)).first?.message.hasSuffix("give one that is not") == true)
+            #expect(problems(.certificate(large)).first?.message.hasSuffix("use a smaller file") == true)
         }
     }
 
-    @Test("another certificate's key is told")
+    @Test("a mismatched key is reported")
     func mismatch() throws {
         try issued { authority, issued in
             let other = try authority.issue("b", "DNS:b.example")
             let found = problems(.key(other.key, certificate: issued.certificate))
-            let text = "is not the key of the certificate in \(issued.certificate); give the key that it was made with"
+            let text = "does not match the certificate in \(issued.certificate); use that certificate's private key"
             #expect(found == [FileProblem("\(other.key): \(text)")])
         }
     }
 
-    @Test("a key that everybody may read is warned of")
+    @Test("a world-readable key causes a warning")
     func openKey() throws {
         try issued { _, issued in
             chmod(issued.key, 0o644)
@@ -129,7 +129,7 @@ struct TLSFileCheckTests {
         }
     }
 
-    @Test("faults are told at their place in the configuration")
+    @Test("errors are reported at their location in the configuration")
     func places() throws {
         try issued { authority, issued in
             let other = try authority.issue("b", "DNS:b.example")
@@ -167,7 +167,7 @@ struct TLSFileCheckTests {
         }
     }
 
-    @Test("files of keys that nodes share are looked into, and their mode, too")
+    @Test("the content and mode of shared key files are checked")
     func sharedKeys() throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

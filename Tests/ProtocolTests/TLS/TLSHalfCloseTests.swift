@@ -6,11 +6,12 @@ import Testing
 
 @testable import Harness
 
-/// A client that says goodbye behind its last request still gets the answer; no program of the system does that, so the client
-/// is made of the library.
+/// A client that half-closes after its last request still gets the response.
+///
+/// No system tool does that, so the client uses NIOSSL.
 @Suite("Half-closed connections over TLS")
 struct TLSHalfCloseTests {
-    /// Sends a request and ends its own stream at once, orderly or by the socket alone; reads all that comes.
+    /// Sends a request, half-closes with or without close_notify, and reads the response.
     private func exchange(_ request: String, with port: Int, orderly: Bool) async throws -> String {
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.certificateVerification = .none
@@ -30,7 +31,7 @@ struct TLSHalfCloseTests {
         if orderly {
             try? await channel.close(mode: .output).get()
         } else {
-            // Behind the handler's back: the socket ends, TLS does not.
+            // Bypass the TLS handler to half-close the socket without close_notify.
             try await channel.eventLoop.submit {
                 let context = try channel.pipeline.syncOperations.context(handlerType: NIOSSLClientHandler.self)
                 context.close(mode: .output, promise: nil)
@@ -41,7 +42,7 @@ struct TLSHalfCloseTests {
     }
 
     @Test(
-        "the answer comes whole, whether TLS ended with the stream or not",
+        "the whole response arrives with or without the client's close_notify",
         arguments: [true, false],
         ["http", "tcp"]
     )
@@ -67,7 +68,7 @@ struct TLSHalfCloseTests {
         }
     }
 
-    @Test("in a tunnel too", arguments: [true, false])
+    @Test("a half-close works in a tunnel too", arguments: [true, false])
     func tunnelled(orderly: Bool) async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("TLS handshakes that come to nothing")
+@Suite("Failed TLS handshakes")
 struct TLSHandshakeTests {
     private let admin = #"admin: {address: "127.0.0.1:0"}"#
 
@@ -19,7 +19,7 @@ struct TLSHandshakeTests {
         try await serve(.answering(), listener: listener, rest: admin, body)
     }
 
-    @Test("a request without TLS is led to it, and costs its own connection only")
+    @Test("a plaintext request is redirected to HTTPS and affects only its connection")
     func plainRequest() async throws {
         try await secured { node in
             let secure = try SecureClient(node.port)
@@ -39,7 +39,7 @@ struct TLSHandshakeTests {
         }
     }
 
-    @Test("bytes that are no TLS end their connection")
+    @Test("invalid TLS closes the connection")
     func garbage() async throws {
         try await secured { node in
             let client = try node.client()
@@ -49,7 +49,7 @@ struct TLSHandshakeTests {
         }
     }
 
-    @Test("a client that says nothing, or half of it, is given up")
+    @Test("a silent or stalled handshake times out")
     func silence() async throws {
         try await secured(", handshakes: {timeout: 1s}") { node in
             let silent = try node.client()
@@ -58,13 +58,13 @@ struct TLSHandshakeTests {
             #expect((try? silent.hasEnded()) != false)
             #expect((try? slow.hasEnded()) != false)
             try await node.until(failures("timeout"), is: 2)
-            // The time is for the handshake alone.
+            // The timeout applies only to the handshake.
             let client = try SecureClient(node.port)
             #expect(try client.get().status == 200)
         }
     }
 
-    @Test("a client that goes away before it is done is counted, and nothing is left of it")
+    @Test("a disconnect during the handshake is counted and leaks nothing")
     func goneClient() async throws {
         try await secured { node in
             try node.client().close()
@@ -77,7 +77,7 @@ struct TLSHandshakeTests {
         }
     }
 
-    @Test("where too many handshakes are under way the oldest goes, so that silent clients keep nobody out")
+    @Test("the oldest handshake is dropped at the limit, so silent clients cannot block others")
     func tooMany() async throws {
         try await secured(", handshakes: {limit: 2}") { node in
             let silent = try (0..<3).map { _ in try node.client() }
@@ -86,19 +86,19 @@ struct TLSHandshakeTests {
             #expect(try client.get().status == 200)
             #expect((try? silent[1].hasEnded()) != false)
             try await node.until(failures("limit"), is: 2)
-            // An established connection holds no place.
+            // Established connections do not count toward the limit.
             let others = try (0..<2).map { _ in try node.client() }
             #expect(try client.get().status == 200)
             for other in others + silent { other.close() }
         }
     }
 
-    @Test("a client that refuses the certificate is counted")
+    @Test("a client that rejects the certificate is counted")
     func refusal() async throws {
         try await secured { node in
             let authority = try Authority("Another")
             defer { authority.remove() }
-            // With TLS 1.3 curl sends its alert unsealed where sealed bytes are due, which is no alert to this side.
+            // With TLS 1.3, curl sends its alert unencrypted, so the server does not recognize it as an alert.
             let answer = try curl(
                 authority,
                 "--tls-max",

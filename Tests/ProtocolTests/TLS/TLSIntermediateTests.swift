@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("An intermediate authority that is trusted without its root")
+@Suite("An intermediate CA trusted without its root")
 struct TLSIntermediateTests {
-    /// Calls a closure with an authority that a root has certified, and another one of that root.
+    /// Calls `body` with two intermediate CAs of the same root.
     private func certified(_ body: (_ trusted: Authority, _ other: Authority) async throws -> Void) async throws {
         let root = try Authority("Root")
         let (trusted, other) = (try Authority("Trusted", under: root), try Authority("Other", under: root))
@@ -13,7 +13,7 @@ struct TLSIntermediateTests {
         try await body(trusted, other)
     }
 
-    /// A certificate with that of its authority behind it.
+    /// Returns a certificate chained with that of its CA.
     private func chained(_ issued: Authority.Issued, _ authority: Authority) throws -> Authority.Issued {
         let texts = try [issued.certificate, authority.certificate].map { path in
             String(decoding: try NamedFile(path: path, sizeMax: 1 << 20, isRegular: true).bytes, as: UTF8.self)
@@ -25,7 +25,7 @@ struct TLSIntermediateTests {
     }
 
     @Test(
-        "clients get in by it, with or without its certificate, and nobody else does",
+        "only its clients are accepted, with or without the intermediate in their chain",
         arguments: ["required", "optional"]
     )
     func clients(mode: String) async throws {
@@ -57,7 +57,7 @@ struct TLSIntermediateTests {
         }
     }
 
-    @Test("verify_depth limits the authorities above a client and above a backend", arguments: [0, 1])
+    @Test("verify_depth limits the chain length of clients and backends", arguments: [0, 1])
     func depth(_ depth: Int) async throws {
         let root = try Authority("Root")
         let middle = try Authority("Middle", under: root)
@@ -87,7 +87,7 @@ struct TLSIntermediateTests {
         #expect(status == (depth == 1 ? 200 : 502))
     }
 
-    @Test("backends are verified by it, and by their names or addresses as ever")
+    @Test("backends are verified against it and by name or address")
     func backends() async throws {
         try await certified { trusted, other in
             for (authority, names, name, status) in [

@@ -5,13 +5,15 @@ import Testing
 
 @Suite("PROXY headers and TLS")
 struct TLSProxyHeaderTests {
-    /// Where nginx tells whom a PROXY header named; anybody but 127.0.0.3 is an error at `/strict`.
+    /// An nginx configuration that echoes the PROXY client.
+    ///
+    /// `/strict` fails for any but 127.0.0.3.
     private static let who = """
         location /who { return 200 $proxy_protocol_addr; }
         location /strict { if ($proxy_protocol_addr != 127.0.0.3) { return 500; } return 200; }
         """
 
-    /// Runs nginx that wants a PROXY header, then TLS.
+    /// Runs an nginx that expects a PROXY header followed by TLS.
     private func announced(_ body: (SecureBackend, _ pool: String) async throws -> Void) async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -22,7 +24,7 @@ struct TLSProxyHeaderTests {
         try await body(backend, "backends: [\"\(backend.address)\"], tls: \(tls)")
     }
 
-    @Test("a front's header comes before the handshake, whose time begins behind it")
+    @Test("the PROXY header precedes the handshake, whose timeout starts after it")
     func fromFront() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -38,7 +40,7 @@ struct TLSProxyHeaderTests {
         let admin = #"admin: {address: "127.0.0.1:0"}"#
         try await serve(backend, listener: listener, rest: admin) { node in
             let silent = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
-            // Those that have their handshakes meanwhile do not end it.
+            // Other clients' handshakes do not evict the waiting connection.
             for _ in 0..<2 {
                 let answer = try curl(
                     authority,
@@ -63,7 +65,7 @@ struct TLSProxyHeaderTests {
     }
 
     @Test(
-        "to backends the header goes first, then the handshake; a kept connection is its client's",
+        "backends get the PROXY header before the handshake, and connections are reused per client",
         arguments: ["v1", "v2"]
     )
     func toBackend(version: String) async throws {
@@ -87,7 +89,7 @@ struct TLSProxyHeaderTests {
         }
     }
 
-    @Test("copies of requests go the same way", arguments: ["", ", send_proxy: v1", ", send_proxy: v2"])
+    @Test("mirrors use the PROXY protocol and TLS too", arguments: ["", ", send_proxy: v1", ", send_proxy: v2"])
     func mirrored(more: String) async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -114,7 +116,7 @@ struct TLSProxyHeaderTests {
         }
     }
 
-    @Test("a copy over a connection without TLS is announced as well, one client's connection not used for another's")
+    @Test("plaintext mirror connections get a PROXY header and are not shared between clients")
     func mirroredInTheClear() async throws {
         let headers = Monitor<[String]>([])
         let shadow = try Backend { connection in

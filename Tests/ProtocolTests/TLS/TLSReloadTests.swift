@@ -73,7 +73,7 @@ struct TLSReloadTests {
         }
     }
 
-    @Test("a reload with a certificate that cannot be used is refused, and all stays as it is")
+    @Test("a reload with an invalid certificate is rejected and changes nothing")
     func badReload() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -87,7 +87,7 @@ struct TLSReloadTests {
         }
     }
 
-    @Test("what is read for a reload holds once it is taken up, and not before")
+    @Test("files read for a reload take effect only when applied")
     func readFirst() throws {
         let (one, two) = (try Authority("One"), try Authority("Two"))
         defer {
@@ -106,7 +106,7 @@ struct TLSReloadTests {
         #expect(tls.apply(read) && tls.context !== context)
     }
 
-    @Test("a bad file is told of once, at the second look, and the certificate before stays until there is a good one")
+    @Test("an invalid file is reported once, on the second check, and the old certificate stays in use")
     func badFile() throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -129,14 +129,14 @@ struct TLSReloadTests {
             Issue.record("nobody is told")
             return
         }
-        #expect(reason.hasPrefix("\(one.certificate): holds no certificate"))
+        #expect(reason.hasPrefix("\(one.certificate): contains no PEM certificate"))
         #expect(tls.refresh() == .none)
         #expect(tls.snapshot.context === context)
         // The same certificate again: sessions stay valid.
         _ = try authority.directory.write("one.pem", whole)
         #expect(tls.refresh() == .taken)
         #expect(tls.snapshot.context === context)
-        // First the key, then the certificate, with a look between them.
+        // Replace the key and then the certificate, with a check in between.
         let two = try authority.issue("two", "DNS:a.example")
         rename(two.key, one.key)
         #expect(tls.refresh() == .none)

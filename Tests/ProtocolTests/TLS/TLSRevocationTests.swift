@@ -18,7 +18,7 @@ struct TLSRevocationTests {
         return (try? client.response())?.status == 200
     }
 
-    @Test("a revoked certificate is refused as soon as its list is there, also on kept connections and in sessions")
+    @Test("a new CRL rejects a certificate at once, even on open connections and resumed sessions")
     func revoked() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -53,7 +53,7 @@ struct TLSRevocationTests {
         }
     }
 
-    @Test("what keeps clients out is told when it arises, and every hour after that")
+    @Test("a CRL problem that rejects clients is logged at once and then hourly")
     func refusals() throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -71,17 +71,17 @@ struct TLSRevocationTests {
         #expect(tls.untoldRefusals(at: now) == [])
         let told = tls.untoldRefusals(at: now + 2 * hour)
         #expect(told.count == 1)
-        #expect(told.first?.hasPrefix("\(list): the list of CN=Test Authority was good until 2") == true, "\(told)")
+        #expect(told.first?.hasPrefix("\(list): the CRL of CN=Test Authority expired on 2") == true, "\(told)")
         #expect(tls.untoldRefusals(at: now + 3 * hour - 1) == [])
         #expect(tls.untoldRefusals(at: now + 3 * hour) == told)
-        // A reload tells it by itself.
+        // A reload reports the problem itself.
         let next = try ListenerTLS(configured, previous: tls)
         #expect(next.untoldRefusals(at: now + 3 * hour) == [])
         #expect(next.untoldRefusals(at: now) == [])
         #expect(next.untoldRefusals(at: now + 3 * hour) == told)
     }
 
-    @Test("a check tells which authorities have no good list, and lists that are none")
+    @Test("validation reports CAs without a valid CRL, and invalid CRL files")
     func checks() throws {
         let (authority, other) = (try Authority(), try Authority("Another"))
         defer {
@@ -96,15 +96,15 @@ struct TLSRevocationTests {
         #expect(problems(list, of: authority.certificate) == [])
         let late = problems(list, of: authority.certificate, days: 1)
         #expect(late.count == 1 && late.first?.isWarning == false)
-        let words = "\(list): the list of CN=Test Authority was good until 2"
+        let words = "\(list): the CRL of CN=Test Authority expired on 2"
         #expect(late.first?.message.hasPrefix(words) == true, "\(late)")
         let certificates = try authority.directory.text(of: "ca.pem") + other.directory.text(of: "ca.pem")
         let both = problems(list, of: try authority.directory.write("both", certificates))
         #expect(both.count == 1 && both.first?.isWarning == true)
-        #expect(both.first?.message.hasPrefix("\(list): there is no list of CN=Another, ") == true, "\(both)")
+        #expect(both.first?.message.hasPrefix("\(list): there is no CRL of CN=Another, ") == true, "\(both)")
         let stranger = problems(list, of: other.certificate)
-        #expect(stranger.first?.message.hasSuffix("add the certificate of that authority there") == true, "\(stranger)")
+        #expect(stranger.first?.message.hasSuffix("add that CA's certificate to the file") == true, "\(stranger)")
         let none = problems(authority.certificate, of: authority.certificate)
-        #expect(none.first?.message.contains("holds no list of revoked certificates") == true, "\(none)")
+        #expect(none.first?.message.contains("contains no CRL") == true, "\(none)")
     }
 }

@@ -25,7 +25,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("a redirect to HTTPS leaves those alone who are there, and others keep their scheme and port")
+    @Test("an HTTPS redirect skips HTTPS clients, and other redirects keep the scheme and port")
     func redirects() async throws {
         let routes = [
             "{redirect: {scheme: https}}", "{match: {path: /old}, redirect: {path: /new}}",
@@ -41,7 +41,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("the scheme of a client is what a trusted proxy says, else its connection's")
+    @Test("a client's scheme comes from a trusted proxy, or else from its connection")
     func trustedProxy() async throws {
         let routes = ["{redirect: {scheme: https}}", "{match: {path: /old}, redirect: {path: /new}}", "{pool: main}"]
         let backend = try Backend.answering()
@@ -64,7 +64,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("answers of routes carry Strict-Transport-Security, unless the route decides for itself")
+    @Test("local responses carry Strict-Transport-Security unless the route overrides it")
     func strictTransport() async throws {
         func match(_ path: String) -> String { "match: {path: \(path)}" }
         let routes = [
@@ -88,7 +88,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("a session's cookie is Secure")
+    @Test("the sticky cookie is Secure")
     func cookie() async throws {
         try await secured(["{pool: main}"], pool: "sticky: {cookie: {}}") { node, _ in
             let client = try SecureClient(node.port)
@@ -96,7 +96,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("a trusted proxy's word of a certificate goes on only where the listener asks for none")
+    @Test("a trusted proxy's certificate header is forwarded only if the listener requests no certificate")
     func clientCertificate() async throws {
         let said = "X-Forwarded-Client-Cert: Hash=1"
         let backend = try Backend.answering()
@@ -117,7 +117,7 @@ struct TLSRouteTests {
         }
     }
 
-    @Test("a backend learns who received a client's certificate, and a route may write its subject")
+    @Test("the certificate header includes By, and a route can use the subject")
     func names() async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-/// What holds for every connection holds with TLS: bodies whole, back-pressure, orderly and broken ends.
+/// Bodies, backpressure, and clean and unclean shutdown over TLS.
 @Suite("Exchanges over TLS")
 struct TLSStreamTests {
     private static let total = 32 << 20
@@ -50,7 +50,7 @@ struct TLSStreamTests {
         }
     }
 
-    @Test("a client that does not read holds its backend up")
+    @Test("a client that does not read applies backpressure to its backend")
     func slowClient() async throws {
         let sent = Monitor(0)
         let stalled = Monitor(false)
@@ -101,7 +101,7 @@ struct TLSStreamTests {
         }
     }
 
-    @Test("a body that only its connection's end ends is whole when the end is orderly, and broken when it is not")
+    @Test("a close-delimited body ends with close_notify only if it is complete")
     func untilClose() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -119,10 +119,10 @@ struct TLSStreamTests {
         }
     }
 
-    @Test("a connection that the node ends is ended with a goodbye")
+    @Test("the node sends close_notify when it closes a connection")
     func orderlyEnd() async throws {
         try await secured(.answering(), listener: "timeouts: {idle: 200ms}") { node, _ in
-            // Without it openssl tells of an unexpected end and exits with 1.
+            // Without close_notify, openssl reports an unexpected EOF and exits with 1.
             let asked = try SecureClient(node.port)
             #expect(try asked.exchange(Request.get("/", "Connection: close")).status == 200)
             #expect(try asked.peer.end().status == 0)
@@ -132,7 +132,7 @@ struct TLSStreamTests {
         }
     }
 
-    @Test("drain ends connections with their exchange")
+    @Test("a drain closes connections after their current request")
     func drain() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -153,7 +153,7 @@ struct TLSStreamTests {
         }
     }
 
-    @Test("a client that dies in the middle of its answer frees its backend")
+    @Test("a client that dies during the response frees its backend")
     func killedClient() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("A listener that refuses names without a certificate")
+@Suite("Listeners with strict_sni")
 struct TLSStrictNameTests {
     private func refused(_ count: Int, at node: RunningNode) async throws {
         try await node.until(
@@ -11,7 +11,7 @@ struct TLSStrictNameTests {
         )
     }
 
-    @Test("such a client sees no certificate, whether there is one or several", arguments: [1, 2])
+    @Test("a client with an unknown SNI name gets no certificate", arguments: [1, 2])
     func names(certificates: Int) async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -32,7 +32,7 @@ struct TLSStrictNameTests {
         }
     }
 
-    @Test("a client that names nobody gets the certificate for an address, where there is one")
+    @Test("a client without SNI gets the IP address certificate, if there is one")
     func addresses() async throws {
         let authority = try Authority()
         defer { authority.remove() }

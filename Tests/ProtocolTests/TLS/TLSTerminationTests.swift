@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("TLS with clients")
+@Suite("TLS termination")
 struct TLSTerminationTests {
     @Test("curl is served, and the backend learns of TLS")
     func curlIsServed() async throws {
@@ -24,7 +24,7 @@ struct TLSTerminationTests {
         }
     }
 
-    @Test("TLS 1.2 and 1.3 are spoken, 1.1 is not, and with a minimum of 1.3 neither is 1.2")
+    @Test("TLS 1.2 and 1.3 are accepted but not 1.1, and the minimum can be raised to 1.3")
     func versions() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -56,7 +56,7 @@ struct TLSTerminationTests {
         }
     }
 
-    @Test("only the configured suites of TLS 1.2 are agreed on")
+    @Test("only the configured TLS 1.2 cipher suites are negotiated")
     func ciphers() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -69,7 +69,7 @@ struct TLSTerminationTests {
         }
     }
 
-    @Test("a certificate is chosen by the name asked for: itself, a wildcard for its first label, else the first")
+    @Test("SNI selects an exact match, then a wildcard, then the first certificate")
     func serverNames() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -114,20 +114,20 @@ struct TLSTerminationTests {
         let session = "\(authority.directory.path)/session"
         let listener = "tls: {certificates: [\(issued.yaml), \(other.yaml)]}"
         try await serve(.answering(), listener: listener) { node in
-            // Tickets of TLS 1.3 come behind the handshake, so there is an answer to wait for.
+            // TLS 1.3 tickets follow the handshake, so wait for a response.
             let first = try SecureClient(node.port, name: "b.example", [version, "-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.end()
             let again = try SecureClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(again.contains("Reused, TLS"))
-            // A reload that changes nothing of it keeps sessions valid.
+            // A reload without TLS changes keeps sessions valid.
             await node.reloadAsItIs()
             let later = try SecureClient.report(node.port, name: "b.example", version, "-sess_in", session)
             #expect(later.contains("Reused, TLS"))
         }
     }
 
-    @Test("Strict-Transport-Security is on answers of backends, in place of their own, and on the node's")
+    @Test("Strict-Transport-Security is set on local responses and replaces the backend's")
     func strictTransport() async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Harness
 
-/// Connections that were made under other rules than those that hold now.
+/// Existing connections after the trusted CAs change.
 @Suite("Changed trust")
 struct TLSTrustTests {
-    /// An authority with a certificate for the node and one for a client, and another authority to take its place.
+    /// A CA with server and client certificates, and a second CA to replace it.
     private struct Trust {
         let authority: Authority
         let other: Authority
@@ -20,7 +20,7 @@ struct TLSTrustTests {
             mine = try authority.issue("client", "DNS:client.example")
         }
 
-        /// Puts the other authority into the first one's file.
+        /// Overwrites the first CA's file with the second CA.
         func change() { rename(other.certificate, authority.certificate) }
 
         func remove() {
@@ -29,7 +29,7 @@ struct TLSTrustTests {
         }
     }
 
-    @Test("clients end with their next answer when a reload asks for certificates, or for others")
+    @Test("client connections close after their next response when a reload changes client authentication")
     func clients() async throws {
         let trust = try Trust()
         defer { trust.remove() }
@@ -58,14 +58,14 @@ struct TLSTrustTests {
             #expect(try !isLast(second))
             try await node.reload(asking)
             #expect(try !isLast(second))
-            // Another certificate of the listener's is nothing that a client has to prove.
+            // A new server certificate does not affect client authentication.
             _ = try authority.issue("a", "DNS:a.example")
             await node.reloadAsItIs()
             #expect(try !isLast(second))
             trust.change()
             await node.reloadAsItIs()
             #expect(try isLast(second))
-            // Where nothing is asked for any more, whoever is there may stay.
+            // Existing connections stay when client certificates are no longer requested.
             let optional = yaml(", client_certificates: {ca: \(authority.certificate), mode: optional}")
             try await node.reload(optional)
             let third = try SecureClient(node.port)
@@ -75,7 +75,7 @@ struct TLSTrustTests {
         }
     }
 
-    @Test("clients end when the file of authorities changes, without a reload")
+    @Test("client connections close when the CA file changes without a reload")
     func clientsWithoutReload() async throws {
         let trust = try Trust()
         defer { trust.remove() }
@@ -135,7 +135,7 @@ struct TLSTrustTests {
         }
     }
 
-    @Test("a changed certificate of this node is what backends see from the reload on")
+    @Test("backends see a changed client certificate after a reload")
     func identity() async throws {
         try await kept { node, clients, get in
             _ = try clients.issue("mine", "DNS:one.example", subject: "/CN=rotated")
@@ -144,7 +144,7 @@ struct TLSTrustTests {
         }
     }
 
-    @Test("connections to backends are made anew once the authority has changed", arguments: [true, false])
+    @Test("backend connections are reopened after the CA changes", arguments: [true, false])
     func backends(reloads: Bool) async throws {
         let authority = try Authority()
         let other = try Authority("Another")

@@ -16,7 +16,7 @@ struct TLSTunnelTests {
         """
     }
 
-    @Test("both sides may speak it")
+    @Test("client and backend can both use TLS")
     func bothSides() async throws {
         let authority = try Authority()
         defer { authority.remove() }

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Harness
 
-/// How long a tunnel lives while the world around it changes.
-@Suite("Tunnels in changing times")
+/// The effect of drains, health changes and reloads on tunnels.
+@Suite("Tunnel lifecycle")
 struct TunnelLifeTests {
-    /// Takes WebSockets and answers health checks as it is told.
+    /// A WebSocket backend with controllable health.
     private final class Checked: Sendable {
         let isWell = Monitor(true)
         let backend: Backend
@@ -63,7 +63,7 @@ struct TunnelLifeTests {
         let backends = [try Checked(), try Checked()]
         try await serve(yaml: yaml(backends), stopping: backends.map(\.backend)) { node in
             try await node.untilReady()
-            // In turn, so one for each.
+            // Round robin gives each backend one tunnel.
             let sockets = try (0..<2).map { _ in try node.client().webSocket("/ws") }
             try await node.reload(yaml(backends, keepalive: 7))
             for socket in sockets { #expect(try socket.exchange("still there") == .text("still there")) }

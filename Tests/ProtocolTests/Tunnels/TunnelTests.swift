@@ -2,10 +2,10 @@ import Testing
 
 @testable import Harness
 
-/// What the node does with a connection that carries another protocol: none of these bytes is HTTP.
+/// Upgraded connections, whose bytes are forwarded without HTTP parsing.
 @Suite("Tunnels")
 struct TunnelTests {
-    /// Changes to whatever it is asked for, and then does as the test says.
+    /// Returns a backend that accepts any upgrade and then runs `script`.
     private func changing(_ script: @escaping @Sendable (BackendConnection) throws -> Void) throws -> Backend {
         try Backend { connection in
             guard let request = try connection.request() else { return }
@@ -15,7 +15,7 @@ struct TunnelTests {
         }
     }
 
-    @Test("a client that has finished hears the backend out, whenever it finished", arguments: [false, true])
+    @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -46,7 +46,7 @@ struct TunnelTests {
         }
     }
 
-    @Test("a backend that has finished hears the client out")
+    @Test("a half-closed backend receives all client data")
     func backendFinishes() async throws {
         let last = Monitor<[UInt8]?>(nil)
         let backend = try changing { connection in
@@ -69,7 +69,7 @@ struct TunnelTests {
         }
     }
 
-    @Test("a backend that breaks off ends the client's connection, behind all that it had sent")
+    @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
         let gate = Gate()
         let backend = try changing { connection in
@@ -86,7 +86,7 @@ struct TunnelTests {
         }
     }
 
-    @Test("a tunnel in which nobody says anything ends after its own time")
+    @Test("an idle tunnel closes at the tunnel timeout")
     func idle() async throws {
         let backend = try changing { $0.waitForEnd() }
         try await serve(backend, pool: "timeouts: {tunnel: 200ms}", rest: "admin: {address: \"127.0.0.1:0\"}") { node in
@@ -98,12 +98,12 @@ struct TunnelTests {
         }
     }
 
-    @Test("the other timeouts are not a tunnel's")
+    @Test("other timeouts do not apply to a tunnel")
     func otherTimeouts() async throws {
         let short = "timeouts: {idle: 100ms, response: 5s}"
         try await serve(.echoing(), listener: "timeouts: {idle: 100ms, body: 100ms}", pool: short) { node in
             let socket = try node.client().webSocket()
-            // The end of an idle connection tells that the time is over.
+            // The close of another idle connection shows that the timeout has passed.
             let other = try node.client()
             #expect(try other.get().status == 426)
             #expect(try other.hasEnded())
@@ -111,12 +111,12 @@ struct TunnelTests {
         }
     }
 
-    // MARK: Who may ask, and who may answer
+    // MARK: Upgrade validation
 
     struct Asked: CustomTestStringConvertible {
         var request: String
         var listener = ""
-        /// What the backend is asked for.
+        /// The Upgrade header that the backend should receive.
         var upgrade: String?
         var testDescription: String { "\(request.split(separator: "\r\n").joined(separator: " | ")) with \(listener)" }
     }
@@ -141,7 +141,7 @@ struct TunnelTests {
         ),
     ]
 
-    @Test("backends are asked for what is allowed, in a request that can be answered by it", arguments: asked)
+    @Test("Upgrade is forwarded only for allowed protocols and upgradable requests", arguments: asked)
     func asking(row: Asked) async throws {
         let backend = try Backend.answering()
         let routes = ["{match: {path: /chat}, upgrades: chat, pool: main}", "{pool: main}"]
@@ -154,7 +154,7 @@ struct TunnelTests {
     }
 
     @Test(
-        "a backend that changes to something else is answered for with 502",
+        "a backend that upgrades to a different protocol causes 502",
         arguments: [
             "Connection: upgrade\r\nUpgrade: chat", "Upgrade: websocket", "Connection: upgrade",
             "Connection: upgrade\r\nUpgrade: websocket, chat",

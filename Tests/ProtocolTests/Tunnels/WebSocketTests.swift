@@ -4,7 +4,7 @@ import Testing
 
 @Suite("WebSockets")
 struct WebSocketTests {
-    @Test("messages of all lengths go both ways, and the end is both sides' own")
+    @Test("messages of all lengths pass in both directions, and the endpoints handle closing")
     func echo() async throws {
         let backend = try Backend.echoing()
         try await serve(backend) { node in
@@ -28,7 +28,7 @@ struct WebSocketTests {
         }
     }
 
-    @Test("what a client says before it is accepted is the WebSocket's")
+    @Test("data sent before the upgrade completes belongs to the WebSocket")
     func earlyMessages() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -53,7 +53,7 @@ struct WebSocketTests {
     }
 
     @Test(
-        "a backend that stays with HTTP answers as ever, and what came behind is the next request",
+        "a declined upgrade gets a normal response, and following bytes are the next request",
         arguments: [0, 1]
     )
     func refused(keepalive: Int) async throws {
@@ -70,12 +70,12 @@ struct WebSocketTests {
             #expect(try client.response().status == 200)
             #expect(try client.get("/last").status == 200)
             #expect(backend.requests.first?.values("connection") == ["Upgrade"])
-            // To have asked does not cost the backend's connection.
+            // A declined upgrade keeps the backend connection reusable.
             #expect(backend.record.now.connections == (keepalive == 1 ? 1 : 3))
         }
     }
 
-    @Test("a handshake that a backend breaks off goes to another one")
+    @Test("a handshake that a backend aborts is retried on another")
     func retried() async throws {
         let broken = try Backend { connection in _ = try connection.request() }
         let good = try Backend.echoing()
@@ -104,7 +104,7 @@ struct WebSocketTests {
         }
     }
 
-    @Test("no copy of a handshake goes to a mirror")
+    @Test("handshakes are not mirrored")
     func mirrored() async throws {
         let (main, shadow) = (try Backend.echoing(), try Backend.answering())
         let routes = ["{mirror: {pool: shadow}, pool: main}"]
