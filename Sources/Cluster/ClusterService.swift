@@ -9,9 +9,9 @@ import ServiceLifecycle
 /// Runs until it is told to shut down; then it announces that the node leaves. All its functions may be called from any thread,
 /// before, while and after it runs.
 package final class ClusterService: Service {
-    /// How long the start waits for the look-up of seeds when the node's own address depends on it.
+    /// How long the start waits for the lookup of seeds when the node's own address depends on it.
     private static let lookupPatience = TimeAmount.seconds(3)
-    /// Gossip intervals after the announcement that the node leaves, during which it is repeated to members that missed it.
+    /// The number of gossip intervals for which the leave announcement is repeated to members that missed it.
     private static let lingerIntervals = 3
 
     let runner: ClusterRunner
@@ -19,18 +19,12 @@ package final class ClusterService: Service {
     private let security: ClusterSettings.Security
     /// Resolved as soon as the sockets are bound.
     private let opened = FutureValue<SocketAddress>()
-    /// Resolved once the node takes part in the cluster.
+    /// Resolved once the node has started gossiping.
     private let bound = FutureValue<SocketAddress>()
 
     /// Creates the service without opening any socket.
     ///
-    /// - Parameters:
-    ///   - settings: The cluster's settings.
-    ///   - hooks: The node's callbacks.
-    ///   - eventLoop: The event loop that everything runs on.
-    ///   - wallClock: Milliseconds since 1970.
-    ///   - logger: For what operators can act on.
-    /// - Throws: What is wrong with the key file.
+    /// All work runs on `eventLoop`. `wallClock` returns milliseconds since 1970. Throws if the key file is invalid.
     package init(
         settings: ClusterSettings,
         hooks: ClusterHooks,
@@ -55,7 +49,7 @@ package final class ClusterService: Service {
         )
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
     /// Gossips until graceful shutdown or cancellation, then announces that the node leaves.
     ///
@@ -74,14 +68,12 @@ package final class ClusterService: Service {
         await self.close()
     }
 
-    /// The address bound to, once it is, with the port that the kernel chose.
+    /// Waits for the bound address, including the port that the kernel chose.
     package var boundAddress: SocketAddress {
         get async throws { try await self.bound.value() }
     }
 
-    /// Returns when the address is bound.
-    ///
-    /// - Throws: Why it cannot be.
+    /// Waits until the address is bound, and throws if binding fails.
     package func untilBound() async throws { _ = try await self.opened.value() }
 
     private func start() async throws {
@@ -93,7 +85,7 @@ package final class ClusterService: Service {
         self.opened.resolve(.success(address))
         let found = try await runner.keeper.find()
         let lookup = runner.seedLookup.look(up: settings.seeds)
-        // Waits longer for the look-up of seeds only if the node's own address depends on it.
+        // Waits longer for the lookup of seeds only if the node's own address depends on it.
         let isPatient = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
         let findings = try? await lookup.orNil(after: isPatient ? Self.lookupPatience : .milliseconds(50)).get()
         try await self.eventLoop.submit {
@@ -104,7 +96,9 @@ package final class ClusterService: Service {
         self.bound.resolve(.success(address))
     }
 
-    /// Starts at a node without a cluster, which need not wait for ``run()``: reads its decisions, and opens no socket.
+    /// Loads the overrides of a node without a cluster.
+    ///
+    /// Opens no socket and need not wait for ``run()``.
     package func startAlone() async {
         let runner = self.runner
         guard let found = try? await runner.keeper.find() else { return }
@@ -113,7 +107,7 @@ package final class ClusterService: Service {
         }.get()
     }
 
-    /// Closes everything; returns when all decisions are written, or that has failed.
+    /// Closes everything; returns when all overrides are written, or that has failed.
     package func close() async {
         let runner = self.runner
         try? await self.eventLoop.flatSubmit {
@@ -133,9 +127,9 @@ package final class ClusterService: Service {
         try? await self.eventLoop.scheduleTask(in: pause) {}.futureResult.get()
     }
 
-    // MARK: Requests of the node
+    // MARK: Node interface
 
-    /// Announces changed facts of this node.
+    /// Announces a change in this node's metadata.
     package func setFacts(_ facts: NodeFacts) {
         let runner = self.runner
         self.eventLoop.execute {
@@ -144,19 +138,19 @@ package final class ClusterService: Service {
         }
     }
 
-    /// Notes that an opinion has changed: all opinions are sampled again and sent with the next load report.
+    /// Records that a health report has changed: all health reports are sampled again and sent with the next load report.
     package func opinionsChanged() {
         let runner = self.runner
         self.eventLoop.execute { runner.areOpinionsStale = true }
     }
 
-    /// Makes an operator's decision; returns when it is in force here and has been sent to the others.
+    /// Sets a backend override, returning once it is applied locally and sent to the other members.
     ///
     /// - Parameters:
-    ///   - subject: The subject of the decision.
-    ///   - value: The decision; nil takes an earlier one back.
-    ///   - expiry: When it ends by itself, in milliseconds since 1970; nil for never.
-    /// - Returns: Whether it is in force: not when there are too many decisions, or the service does not run.
+    ///   - subject: The backend property to override.
+    ///   - value: The new value, or nil to clear the override.
+    ///   - expiry: The expiry in milliseconds since 1970, or nil for none.
+    /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
     package func decide(_ subject: Decision.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
         let runner = self.runner
@@ -168,24 +162,23 @@ package final class ClusterService: Service {
         return isHeld ?? false
     }
 
-    /// The decisions in force, sorted by subject.
+    /// The active overrides, sorted by subject.
     package func decisions() async -> [Decision] {
         let runner = self.runner
         return (try? await runner.eventLoop.submit { runner.view?.decisions ?? [] }.get()) ?? []
     }
 
-    /// Waits until all decisions of a kind are on this node's disk.
+    /// Waits until all overrides of a kind are on disk.
     ///
-    /// - Returns: Why they are not, so that they may not outlive the node; nil when they are.
+    /// Returns an error message if they could not be saved.
     package func whenKept(_ kind: Decision.Kind) async -> String? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.keeper.whenKept(kind) }.get()) ?? nil
     }
 
-    /// Reads the key file again without using its keys yet.
+    /// Rereads the key file without applying its keys.
     ///
-    /// - Returns: Its keys; nil in an insecure cluster, where there is nothing to read.
-    /// - Throws: What is wrong with the file.
+    /// Returns nil in an insecure cluster.
     package func readKeys() throws(KeyFileError) -> KeyRing? {
         guard case .keyFile(let path) = self.security else { return nil }
         return try KeyFile.read(at: path)
@@ -209,20 +202,17 @@ package final class ClusterService: Service {
     }
 }
 
-/// Requests of operators to the cluster, besides decisions.
+/// Operator commands other than overrides.
 extension ClusterService {
-    /// Makes all members forget one that is dead or has left.
-    ///
-    /// - Parameter name: The member's name.
-    /// - Returns: Whether that was done, or why not.
+    /// Removes a dead or departed member from the whole cluster.
     package func forget(_ name: String) async -> Forgetting {
         let runner = self.runner
         return (try? await runner.eventLoop.submit { runner.forgetMember(name) }.get()) ?? .unavailable
     }
 
-    /// Makes each member check which others it reaches; takes some seconds.
+    /// Checks connectivity between all members, which takes several seconds.
     ///
-    /// - Returns: What was found; nil when this node takes no part in the cluster.
+    /// Returns nil if this node is not in a cluster.
     package func surveyPaths() async -> PathFindings? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.surveyPaths() }.get()) ?? nil
@@ -234,15 +224,15 @@ extension PathFindings.Member {
     package var addressText: String { self.address.text }
 }
 
-/// Questions of the members' programs.
+/// Application-level queries between members.
 extension ClusterService {
-    /// Asks the programs of other living members; takes up to a second where one does not answer.
+    /// Sends an opaque query to other live members.
     ///
     /// - Parameters:
-    ///   - question: The question's bytes, which only the programs interpret.
-    ///   - names: The members to ask; nil for all.
-    ///   - isPatient: Whether a member has four seconds to answer, in place of less than one.
-    /// - Returns: The replies, sorted by the members' names; none while this node takes no part in the cluster.
+    ///   - question: The request body.
+    ///   - names: The members to query, or nil for all.
+    ///   - waitsLonger: Whether the timeout is four seconds instead of under one.
+    /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
     package func inquire(_ question: [UInt8], of names: Set<String>? = nil, isPatient: Bool = false) async
         -> [InquiryReply]
     {
@@ -252,19 +242,18 @@ extension ClusterService {
     }
 }
 
-/// Resolves names of backends through other members, for a node whose name servers do not answer.
+/// Resolves names of backends through other members, for a node whose name servers do not respond.
 extension ClusterService {
-    /// Asks other members what a name resolves to; takes up to three seconds if they do not answer.
+    /// Resolves a name through other members and returns the freshest result, if any.
     ///
-    /// - Parameter question: The name, and which of its records are wanted.
-    /// - Returns: The most recent list that any of them has, with its age; nil when none of those asked has one.
+    /// Takes up to three seconds.
     package func find(_ question: NameList.Question) async -> NameList? {
         let runner = self.runner
         return (try? await runner.eventLoop.flatSubmit { runner.find(question) }.get()) ?? nil
     }
 }
 
-/// How members share certificates, in a form that the caller chooses.
+/// Certificate sharing, in a format that the caller defines.
 extension ClusterService {
     /// This node's certificates have changed: announces their hash, so that members with another hash ask for them.
     package func announceCertificates(_ digest: UInt64) {
@@ -272,9 +261,9 @@ extension ClusterService {
         runner.eventLoop.execute { runner.announceCertificates(digest) }
     }
 
-    /// Asks a member for its certificates.
+    /// Requests a member's certificates.
     ///
-    /// - Returns: Its answer; nil when it gives none, and in an insecure cluster.
+    /// Returns nil if there is no response or the cluster is insecure.
     package func askForCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]? {
         let runner = self.runner
         let answer = try? await runner.eventLoop.flatSubmit { runner.askForCertificates(of: name, question) }.get()
@@ -295,7 +284,7 @@ extension EventLoopFuture where Value: Sendable {
     }
 }
 
-/// Why a node cannot take part in a cluster.
+/// Why a node cannot join a cluster.
 package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     /// UDP or TCP cannot be bound to the address.
     case cannotBind(address: String, reason: String)
@@ -303,13 +292,12 @@ package enum ClusterError: Error, Sendable, Equatable, CustomStringConvertible {
     case nothingToAdvertise
     case ended
 
-    /// What is wrong and what to do.
     package var description: String {
         switch self {
         case .cannotBind(let address, let reason):
             "cluster: cannot listen on \(address): \(reason); both UDP and TCP must be free there"
-        case .nothingToAdvertise: "there is no address at which others reach this node; set cluster.advertise"
-        case .ended: "the cluster's service has ended"
+        case .nothingToAdvertise: "cannot determine an address to advertise; set cluster.advertise"
+        case .ended: "the cluster service has stopped"
         }
     }
 }

@@ -7,7 +7,7 @@ package struct ClusterSettings: Sendable {
     package struct Seed: Sendable, Hashable {
         /// An address or a host name; names are looked up repeatedly.
         package var host: String
-        /// Its port, 1 to 65535.
+        /// The port, 1 to 65535.
         package var port: Int
 
         package init(host: String, port: Int) {
@@ -16,7 +16,7 @@ package struct ClusterSettings: Sendable {
         }
     }
 
-    /// How packets are protected from strangers.
+    /// How gossip traffic is secured.
     package enum Security: Sendable, Equatable {
         /// Packets are sealed with the first key of this file and opened with any of them.
         case keyFile(String)
@@ -29,9 +29,9 @@ package struct ClusterSettings: Sendable {
     /// When the process began, in milliseconds since 1970.
     package var epoch: UInt64
     package var facts: NodeFacts
-    /// Where UDP and TCP listen, both on one port; port 0 for one of the kernel's choice.
+    /// The address for both UDP and TCP, where port 0 picks an ephemeral port.
     ///
-    /// Nil for a node without a cluster, which only keeps operators' decisions.
+    /// Nil for a standalone node, which only stores overrides.
     package var bindAddress: SocketAddress?
     /// The address at which others reach this node; port 0 stands for the port bound to.
     ///
@@ -40,20 +40,21 @@ package struct ClusterSettings: Sendable {
     package var advertise: SocketAddress?
     /// The addresses at which to look for members; this node may be among them.
     package var seeds: [Seed]
-    /// How packets are protected from strangers.
     package var security: Security
     /// The cluster's name; packets from members of another cluster are refused even if they have the same key.
     package var clusterName: String
     /// The time between two load reports.
     package var gossipInterval: Duration
-    /// The folder in which operators' decisions are saved across restarts; nil to save none.
+    /// The directory in which overrides are saved across restarts; nil to save none.
     package var stateDirectory: String?
     /// The gossip's times and limits.
     package var gossip = GossipSettings()
     /// How seeds are looked up; tests replace it with names of their own.
     var lookup = SeedLookup.Intervals()
 
-    /// Without a cluster, the instances of a host have decisions of their own.
+    /// Whose override files this node may adopt.
+    ///
+    /// Without a cluster, each instance on a host has separate overrides.
     var heritage: DecisionKeeper.Heritage {
         self.bindAddress != nil ? .cluster : self.facts.instance == 0 ? .formerNodes : .nobody
     }

@@ -11,88 +11,115 @@ package struct GossipMoment: Sendable, Equatable {
     }
 }
 
-/// What happens to the gossip machine.
+/// An input to the gossip state machine.
 package enum GossipEvent: Sendable {
     /// The node starts: it asks the seeds for the cluster's state, and knows no other members yet.
     case start(seeds: [PeerAddress])
-    /// The seeds were looked up again; these replace the former ones, while members found through those stay known.
+    /// The seeds were resolved again.
+    ///
+    /// The list is replaced, but members found through the old seeds stay known.
     case seeds([PeerAddress])
-    /// The time asked for by ``GossipEffect/wake(at:)`` has come; too early or too late does no harm.
+    /// The timer requested by ``GossipEffect/wake(at:)`` fired.
+    ///
+    /// Firing early or late is harmless.
     case timer
-    /// A packet's payload came; it was authentic, and not seen before, unless the cluster is insecure.
+    /// A packet arrived.
+    ///
+    /// It passed authentication and replay checks, unless the cluster is insecure.
     case packet(payload: [UInt8], sender: MemberIdentity, source: PeerAddress)
-    /// The kernel refused to send to this address, which suggests a fault of this node rather than of the member.
+    /// The kernel rejected a send to this address, which suggests a local problem.
     case sendFailed(to: PeerAddress)
-    /// A transfer or stream probe asked for by ``GossipEffect/exchange(id:to:request:)`` ended: the other's answer, and
-    /// who gave it, or nil when it could not be reached or did not answer in time.
+    /// A TCP exchange requested by ``GossipEffect/exchange(id:to:request:)`` ended.
+    ///
+    /// The response and sender are nil if the peer was unreachable or timed out.
     case exchangeEnded(id: UInt64, answer: [UInt8]?, sender: MemberIdentity?)
     case facts(NodeFacts)
-    /// The addresses at which others reach this node now; the first is the only one that members of earlier releases use.
+    /// This node's advertised addresses.
+    ///
+    /// Older releases use only the first.
     case addresses([PeerAddress])
-    /// This node's complete load now; given every gossip interval, which is when it is sent.
+    /// This node's current load.
+    ///
+    /// Delivered every gossip interval, which triggers sending it.
     case load(LoadReport)
-    /// This node's complete opinions now; given when one changed and at least every second.
+    /// All of this node's health reports.
+    ///
+    /// Delivered on each change and at least every second.
     case opinions([Opinion])
-    /// An operator decided on this node; nil takes an earlier decision back.
+    /// An operator set an override on this node.
+    ///
+    /// A nil value clears it.
     case decide(Decision.Subject, value: UInt32?, expiry: UInt64?)
-    /// Decisions that this node saved before its restart, to be shared with the cluster again.
+    /// Overrides that this node saved before its restart, to be shared with the cluster again.
     case restored([Decision])
-    /// An operator says that a member which is dead or has left will not come back.
+    /// An operator permanently removed a member that is dead or has left.
     case forget(String)
-    /// An operator asks which members reach which.
+    /// An operator requested a connectivity check between all members.
     case surveyPaths
-    /// This node's name servers do not resolve a name; other members are asked whether theirs do.
+    /// A local DNS lookup failed, so other members should be queried.
     case findName(NameList.Question)
-    /// The hash of this node's certificates; from the first one on, the node takes part in sharing certificates.
+    /// The hash of this node's certificates.
+    ///
+    /// The first such event enables certificate sharing.
     case certificates(digest: UInt64)
     /// Ask the member of this name for its certificates.
     case askForCertificates(of: String, question: [UInt8])
-    /// The node is about to end: tell the others that it leaves.
+    /// The node is shutting down and should announce its departure.
     case leave
 }
 
-/// What the gossip machine wants done.
+/// An action that the gossip state machine requests from its runner.
 package enum GossipEffect: Sendable, Equatable {
     /// Seal the payload and send it as one UDP packet.
     case send(payload: [UInt8], to: PeerAddress)
-    /// Open a TCP connection, send the sealed request as one frame, and report the one frame of the answer by
-    /// ``GossipEvent/exchangeEnded(id:answer:sender:)``, or that there was none within ``GossipSettings/exchangeTimeout``.
+    /// Send the sealed request as one frame on a new TCP connection.
+    ///
+    /// Report the response frame, or a timeout after ``GossipSettings/exchangeTimeout``, with an `exchangeEnded` event.
     case exchange(id: UInt64, to: PeerAddress, request: [UInt8])
-    /// Give a ``GossipEvent/timer`` at this monotonic time; replaces the one asked for before.
+    /// Deliver a ``GossipEvent/timer`` at this monotonic time, replacing any pending timer.
     case wake(at: Duration)
-    /// The view changed: publish this one.
+    /// Publish the updated cluster view.
     case publish(ClusterView)
     /// Another member's load; contains only the backends and pools that the packet named.
     case load(from: MemberIdentity, LoadReport)
-    /// Another member's opinions; contains only the backends that the packet named.
+    /// Another member's health reports; contains only the backends that the packet named.
     case opinions(from: MemberIdentity, [Opinion])
-    /// This member is dead, has left or was replaced by a later process: its load and opinions are void.
+    /// The member is dead, has left or has restarted.
+    ///
+    /// Discard its load and health reports.
     case gone(MemberIdentity)
-    /// The decisions to keep across restarts changed: all of them, those taken back included.
+    /// Save these overrides to disk.
+    ///
+    /// The list is complete and includes tombstones.
     case keep([Decision])
     /// The cluster's state was fetched from a member for the first time.
     case joined
     /// No other node was found at any seed; the machine keeps looking.
     case alone
-    /// Another living node has this node's name, and started later or in the same millisecond: one of them needs another name or
-    /// epoch, and an operator must know.
+    /// Another live node has this node's name and the same or a later epoch.
+    ///
+    /// One of them needs a different name or epoch, and an operator must be notified.
     case nameTaken(by: MemberIdentity, at: PeerAddress)
-    /// The cluster remembers this node's name with a later epoch, and no living node has it: the wall clock was set back between
-    /// two starts. The others ignore this machine's packets; start a new one with an epoch after that one.
+    /// The cluster knows this node's name with a later epoch that no live node has, because the wall clock was set back
+    /// between starts.
+    ///
+    /// Peers ignore this machine's packets, so start a new one with a higher epoch.
     case outlived(by: MemberIdentity)
-    /// Which members reach which, as ``GossipEvent/surveyPaths`` asked.
+    /// The result of ``GossipEvent/surveyConnectivity``.
     case surveyed(PathFindings)
-    /// What members' name servers resolve a name to, as ``GossipEvent/findName(_:)`` asked; nil when none of them knows.
+    /// The result of ``GossipEvent/resolveName(_:)``, or nil if no member could resolve the name.
     case found(NameList.Question, NameList?)
     /// Another member announces the hash of its certificates.
     case certificateDigest(UInt64, of: MemberIdentity)
-    /// The answer to ``GossipEvent/askForCertificates(of:question:)``; nil when the member did not answer.
+    /// The result of a `requestCertificates` event, or nil if the member did not respond.
     case certificates([UInt8]?, of: String)
-    /// Something an operator may act on; already rate-limited.
+    /// Log an event.
+    ///
+    /// Rate limiting has already been applied.
     case note(GossipNote)
 }
 
-/// What an operator may want to read in the log.
+/// A gossip event to log for the operator.
 package enum GossipNote: Sendable, Equatable {
     /// A member came up or came back.
     case memberUp(MemberIdentity)
@@ -102,23 +129,22 @@ package enum GossipNote: Sendable, Equatable {
     case memberLeft(MemberIdentity)
     /// This node was suspected or declared dead, and refutes that.
     case refuted(accuser: String)
-    /// UDP does not reach a member, TCP does.
+    /// A member is reachable over TCP but not over UDP.
     case tcpOnly(MemberIdentity)
-    /// Members answer this node's packets, but packets that they send on their own do not arrive at the address that it
-    /// advertises.
+    /// Members reply to this node's packets, but their unsolicited packets do not arrive at its advertised address.
     case unreached(at: PeerAddress)
-    /// A kind of traffic does not get through between this node and a member; `isEverywhere`: whether all members are affected.
+    /// One type of traffic is blocked between this node and a member, or all members if `isEverywhere` is set.
     case blocked(LinkFault, with: MemberIdentity, isEverywhere: Bool)
     /// A fault reported by ``blocked(_:with:isEverywhere:)`` has ended.
     case unblocked(LinkFault, with: MemberIdentity)
     /// A member reports that its TCP connections to this node fail.
     case closed(to: MemberIdentity)
-    /// This node and a member hear nothing of each other, though others reach both.
+    /// This node and a member cannot reach each other, though other members reach both.
     case parted(from: MemberIdentity)
-    /// That has ended.
+    /// The link to a member works again after ``linkDown(from:)``.
     case reunited(with: MemberIdentity)
-    /// A payload is authentic but invalid: it has another version, or the sender has a defect.
+    /// An authentic payload is invalid, because of a version mismatch or a bug in the sender.
     case malformed(sender: MemberIdentity)
-    /// A limit was reached, and something was left out.
+    /// Data was dropped because a limit was reached.
     case limitReached(String)
 }

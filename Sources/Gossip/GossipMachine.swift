@@ -1,20 +1,22 @@
 import Base
 
-/// The gossip of one node without I/O: events in, effects out.
+/// One node's gossip state machine, which turns events into effects and performs no I/O.
 ///
-/// It has no clock, random source or socket: the runner passes the time in, seeds its generator, and carries out the effects that
-/// it returns. So a whole cluster can be simulated from one seed.
+/// The runner supplies the time and the random seed and executes the effects, so a whole cluster can be simulated from
+/// one seed.
 ///
-/// Membership uses SWIM (Das and others, 2002) with Lifeguard (Dadgar and others, 2018): probing, suspicion, news that is
-/// piggybacked on packets, and digests and state transfers that repair differences. Load reports carry absolute numbers and go
-/// straight to every member.
+/// Membership uses SWIM (Das et al., 2002) with Lifeguard (Dadgar et al., 2018): probing, suspicion, piggybacked
+/// updates, and digests and state transfers for anti-entropy. Load reports carry absolute values and go directly to
+/// every member.
 package struct GossipMachine: Sendable {
     enum Life: Sendable {
-        /// Nothing yet. Can become running.
+        /// Not started yet.
         case idle
-        /// It takes part. Can become left.
+        /// Participating in the cluster.
         case running
-        /// It has announced that it leaves, and repeats that to members that still send to it. Final.
+        /// The node has announced its departure and repeats it to members that still contact it.
+        ///
+        /// This state is final.
         case left
     }
 
@@ -30,11 +32,13 @@ package struct GossipMachine: Sendable {
     var startedAt = Duration.zero
     /// Whether the cluster's state was fetched, or there is no other node to fetch it from.
     var isJoined = false
-    /// Whether the runner was told that nobody else was found.
+    /// Whether ``GossipEffect/alone`` has been emitted.
     var isAlone = false
-    /// Whether the operator was told that the others do not reach this node.
+    /// Whether the warning that peers cannot reach this node has been logged.
     var isUnreachedTold = false
-    /// Set while a node that started later has this node's name: this one is then no member, and only observes.
+    /// Set while a newer node has this node's name.
+    ///
+    /// This node then only observes the cluster.
     var taken: Taking?
 
     var table: MemberTable
@@ -51,7 +55,7 @@ package struct GossipMachine: Sendable {
     /// Messages that were just broadcast, to be repeated with the next load report.
     var echoes: [Echo] = []
     var ownLoad = OwnLoad()
-    /// The ``MemberTable/livingVersion`` for which the complete load and opinions were last sent.
+    /// The ``MemberTable/liveVersion`` at which the full load and health reports were last sent.
     var greetedVersion: UInt64 = 0
     var relayPlan = RelayPlan()
     var relayBatch = RelayBatch()
@@ -62,9 +66,9 @@ package struct GossipMachine: Sendable {
     var seedPing: (sequence: UInt64, address: PeerAddress)?
     var exchanges = Exchanges()
     var digestWatch = DigestWatch()
-    /// The checks of which members reach which.
+    /// The connectivity checks between members.
     var paths = MemberPaths()
-    /// The search for names that this node's name servers do not resolve.
+    /// DNS lookups delegated to peers after failing locally.
     var names = NameSearch()
     /// The hash of this node's certificates; nil when it shares none.
     var certificateDigest: UInt64?
@@ -82,14 +86,9 @@ package struct GossipMachine: Sendable {
     var isViewStale = true
     var inForce: [Decision] = []
 
-    /// A machine that has not begun; ``GossipEvent/start(seeds:)`` comes first.
+    /// Creates an idle machine whose random choices derive from `seed`.
     ///
-    /// - Parameters:
-    ///   - own: This node.
-    ///   - address: Where others reach it.
-    ///   - facts: The facts that it announces about itself.
-    ///   - settings: Times and limits.
-    ///   - seed: The seed of all random choices.
+    /// The first event must be ``GossipEvent/start(seeds:)``.
     package init(
         own: MemberIdentity,
         address: PeerAddress,
@@ -110,28 +109,25 @@ package struct GossipMachine: Sendable {
         seeds = SeedList(own: address)
     }
 
-    /// Takes in one event.
+    /// Processes one event and returns the effects to execute, in order.
     ///
-    /// - Parameters:
-    ///   - now: When it happens; monotonic times never go back.
-    ///   - event: What happens.
-    /// - Returns: What to do, in this order.
+    /// The monotonic time must not decrease.
     package mutating func step(now: GossipMoment, event: GossipEvent) -> [GossipEffect] {
         advance(to: now)
         handle(event)
         return finish()
     }
 
-    /// Answers a request that came over TCP: a stream probe, or another member's whole state, which is merged.
+    /// Responds to a TCP request, such as a ping or another member's full state, which is merged.
     ///
     /// - Parameters:
-    ///   - now: When it came.
-    ///   - request: The payload of the frame, authentic unless the cluster is insecure.
-    ///   - sender: Who sent it.
-    ///   - list: Returns what this node's name servers resolve a name to.
-    ///   - certificates: Answers a question about this node's certificates.
-    /// - Returns: The payload of the answer, nil when the request is invalid and the connection should be closed; and the effects
-    ///   to carry out.
+    ///   - now: The arrival time.
+    ///   - request: The frame's payload, authenticated unless the cluster is insecure.
+    ///   - sender: The requesting member.
+    ///   - list: Returns this node's DNS result for a name.
+    ///   - certificates: Responds to a request for this node's certificates.
+    /// - Returns: The response payload and the effects to execute. A nil response means that the request is invalid and
+    ///   the connection should be closed.
     package mutating func answer(
         now: GossipMoment,
         request: [UInt8],

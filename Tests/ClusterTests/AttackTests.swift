@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Attackers", .timeLimit(.minutes(3)))
 struct AttackTests {
-    /// What nobody but members may change.
+    /// The state that only members may change.
     private func state(_ node: TestNode) async -> [String] {
         let report = await node.service.report()
         return report.members.map { "\($0.identity) \($0.state) \($0.address) \($0.facts)" }
@@ -18,13 +18,13 @@ struct AttackTests {
             .first { $0.direction == .in && $0.transport == transport && $0.outcome == outcome }?.packets ?? 0
     }
 
-    /// Packets that came again; a node's own, sent to the address that it advertises, are told first.
+    /// Counts replayed packets, plus the node's own packets, which are classified first.
     private func replaysAndOwn(_ node: TestNode) async -> UInt64 {
         let replayed = await self.packets(node, "replayed", .udp)
         return await replayed + self.packets(node, "own", .udp)
     }
 
-    @Test("random and oversized packets change nothing, are counted, and hardly logged")
+    @Test("random and oversized packets are counted and rarely logged, and change no state")
     func randomPackets() async throws {
         let folder = try Folder()
         let node = try TestNode("one", security: folder.writeKeys(1))
@@ -50,25 +50,26 @@ struct AttackTests {
         try await wire.close()
     }
 
-    @Test("replayed packets change nothing and are not answered; members may be behind address translation")
+    @Test("replayed packets change no state and get no response, even behind NAT")
     func replayedPackets() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
         let wire = try await Wire.open()
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
-        // Whatever one sends to two goes over the wire.
+        // All packets from `one` to `two` pass through the relay.
         let two = try TestNode("two", seeds: [seed], security: security, advertise: wire.address)
         try wire.handOn(to: try await two.start())
         try await withNodes([one, two]) {
             try await one.untilOthers("two")
             try await two.untilOthers("one")
-            // What came before may not have been handed on, and the last one not yet: they would be no replays.
+            // Skip earlier packets and the last one, which may not have been forwarded and so would not be replays.
             let first = wire.received.value.count
             try await wire.received.until { $0.count >= first + 60 }
-            // No more than the kernel keeps for a node that is slow to read.
+            // Stay within the kernel's receive buffer, in case the node reads slowly.
             let packets = wire.received.value[first..<first + 50]
-            // A restarted node has seen none of them; whoever vouches for one is long heard with later ones.
+            // A restarted node has seen none of these packets, but has long since received newer ones from their
+            // sender.
             let place = ClusterSettings.Seed(host: "127.0.0.1", port: try await two.service.boundAddress.port ?? 0)
             let refused = await self.replaysAndOwn(two)
             let before = await self.state(two)
@@ -82,7 +83,7 @@ struct AttackTests {
         try await wire.close()
     }
 
-    @Test("a connection that speaks something else, or claims too much, is closed")
+    @Test("a connection with another protocol or an oversized frame is closed")
     func foreignConnections() async throws {
         let folder = try Folder()
         let node = try TestNode("one", security: folder.writeKeys(1))
@@ -93,7 +94,7 @@ struct AttackTests {
                 ("fault=oversized", Array("GET / HTTP/1.1\r\n\r\n".utf8)),
                 ("fault=oversized", [0, 0, 0, 0]),
                 ("fault=foreign", [0, 0, 1, 0] + [UInt8](repeating: 7, count: 256)),
-                // Not read to its end: its beginning will do.
+                // The header alone is enough to reject this frame.
                 ("fault=foreign", [0, 16, 0, 0] + [UInt8](repeating: 7, count: 400)),
                 ("fault=malformed", [0, 0, 0, 4] + Array("APUS".utf8)),
             ]
@@ -108,11 +109,11 @@ struct AttackTests {
         }
     }
 
-    @Test("silent connections keep nobody out: the oldest gives way, and each has its time")
+    @Test("idle connections time out or are evicted, so members can still connect")
     func silentConnections() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
-        // The other node must come while the silent connections still have time, also on a busy machine.
+        // The other node must connect before the idle connections time out, even on a busy machine.
         var gossip = TestNode.gossip
         gossip.exchangeTimeout = .seconds(8)
         let one = try TestNode("one", security: security, gossip: gossip)
@@ -130,7 +131,7 @@ struct AttackTests {
         }
     }
 
-    @Test("a request is taken once")
+    @Test("a replayed request is rejected")
     func replayedRequests() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -141,7 +142,7 @@ struct AttackTests {
         let asking = MemberIdentity(name: "asking", epoch: 5)
         let max = GossipSettings().transferMax
         var sealer = PacketSealer(own: asking, cluster: "test", security: .sealed(ring), transferMax: max)
-        // Authentic, and without meaning: it is taken, and answered by closing the connection.
+        // An authentic but meaningless request is accepted, and the connection is then closed.
         let sealed = sealer.request([1])
         let request = try #require(sealed)
         let frame = Array(FrameBuffer.encode(request.frame, allocator: ByteBufferAllocator()).readableBytesView)

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Certificates between members", .timeLimit(.minutes(3)))
 struct CertificateTests {
-    @Test("who has the cluster's key gets them, and all hear of new ones")
+    @Test("members with the cluster key can fetch certificates and are notified of changes")
     func exchange() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -29,7 +29,7 @@ struct CertificateTests {
         }
     }
 
-    @Test("an insecure cluster hands out none, whoever asks")
+    @Test("an insecure cluster never shares certificates")
     func insecure() async throws {
         let one = try TestNode("one")
         let two = try TestNode("two", seeds: [try await one.start()])

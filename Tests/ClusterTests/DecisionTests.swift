@@ -3,12 +3,12 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Decisions", .timeLimit(.minutes(3)))
+@Suite("Backend overrides in a cluster", .timeLimit(.minutes(3)))
 struct DecisionTests {
     private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
     private let drain = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
 
-    @Test("what is decided at one node holds at once there, and in time at all")
+    @Test("an override applies locally at once and then on all nodes")
     func reachAll() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -27,7 +27,7 @@ struct DecisionTests {
         }
     }
 
-    @Test("a node keeps its decisions across a restart")
+    @Test("a node keeps its overrides across a restart")
     func outliveRestart() async throws {
         let folder = try Folder()
         let before = try TestNode("one", stateDirectory: folder.path)
@@ -45,7 +45,7 @@ struct DecisionTests {
         }
     }
 
-    @Test("when all nodes restart, what one of them kept comes back to all")
+    @Test("after a full restart, one node's saved overrides reach all nodes")
     func outliveAll() async throws {
         let folder = try Folder()
         let before = try TestNode("one", stateDirectory: folder.path)
@@ -59,7 +59,7 @@ struct DecisionTests {
         try await withNodes([one, two]) { try await two.untilDecided(self.drain, 1) }
     }
 
-    @Test("a damaged file is moved aside and told of, and the node runs without it")
+    @Test("a corrupt file is moved aside and logged, and the node runs without it")
     func surviveDamage() async throws {
         let folder = try Folder()
         try folder.write("overrides-one.txt", "apus overrides 1\ndrain 1 5.0 - one api b\nend 1 0\n")
@@ -73,7 +73,7 @@ struct DecisionTests {
         #expect(folder.names == ["overrides-one.txt", "overrides-one.txt.damaged"])
     }
 
-    @Test("a decision with an expiry ends by itself")
+    @Test("an override expires")
     func expire() async throws {
         let clock = Watched<UInt64>(1_700_000_000_000)
         let node = try TestNode("one", wallClock: { clock.value })
@@ -86,17 +86,17 @@ struct DecisionTests {
         }
     }
 
-    @Test("what cannot be kept is told of, and holds all the same")
+    @Test("an override that cannot be saved is logged and still applies")
     func holdUnkept() async throws {
         let node = try TestNode("one", stateDirectory: "/nonexistent")
         try await node.start()
         try await withNodes([node]) {
             #expect(await node.service.decide(self.weight, value: 9))
-            try await node.log.until("decisions are not kept")
+            try await node.log.until("cannot save overrides")
         }
     }
 
-    @Test("a service that does not run takes no decision")
+    @Test("a stopped service rejects overrides")
     func refuseWhenStopped() async throws {
         let node = try TestNode("one")
         #expect(await node.service.decide(self.weight, value: 9) == false)

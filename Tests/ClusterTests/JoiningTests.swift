@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Joining", .timeLimit(.minutes(3)))
 struct JoiningTests {
-    @Test("a node alone is joined at once, and sees itself")
+    @Test("a lone node joins immediately and sees itself")
     func alone() async throws {
         let one = try TestNode("one")
         try await one.start()
@@ -19,7 +19,7 @@ struct JoiningTests {
         }
     }
 
-    @Test("three nodes find one another through one seed, and hear one another's load and opinions")
+    @Test("three nodes join through one seed and exchange load and health reports")
     func three() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -53,7 +53,7 @@ struct JoiningTests {
         }
     }
 
-    @Test("the log says where a node is in the form of the configuration", arguments: ["127.0.0.1", "::1"])
+    @Test("addresses are logged in configuration syntax", arguments: ["127.0.0.1", "::1"])
     func addressesInLog(ip: String) async throws {
         let node = try TestNode("one", bind: SocketAddress(ipAddress: ip, port: 0))
         let port = try await node.start().port
@@ -68,7 +68,7 @@ struct JoiningTests {
         }
     }
 
-    @Test("opinions that change go with the next load")
+    @Test("changed health reports are sent with the next load report")
     func opinionsChange() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Keys", .timeLimit(.minutes(3)))
 struct KeyTests {
-    @Test("a node with another key joins nothing, and nobody learns of it")
+    @Test("a node with the wrong key cannot join and stays unknown")
     func wrongKey() async throws {
         let folder = try Folder()
         let one = try TestNode("one", security: folder.writeKeys(1))
@@ -13,17 +13,17 @@ struct KeyTests {
         let stranger = try TestNode("two", seeds: [seed], security: folder.writeKeys(2, name: "other.key"))
         try await stranger.start()
         try await withNodes([one, stranger]) {
-            // Over TCP, to join, and over UDP, to look for life.
+            // The node tries TCP to join and UDP to probe.
             for transport in TrafficCount.Transport.allCases {
                 try await one.log.until("fault=unknown_key", "transport=\(transport.rawValue)")
             }
-            try await stranger.log.until("does not answer: this node has another key")
+            try await stranger.log.until("without responding: this node has a different key")
             #expect(one.told.value.view?.members.count == 1)
             #expect(stranger.told.value.joins == 0 && stranger.told.value.view?.members.count == 1)
         }
     }
 
-    @Test("a node that several members do not understand says so once, and they name it once")
+    @Test("a key mismatch is logged once by the node and once by each member")
     func saysOnce() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -33,7 +33,7 @@ struct KeyTests {
         try await stranger.start()
         try await withNodes(members + [stranger]) {
             for member in members { try await member.untilDropped(.tcp, .unknownKey, atLeast: 4) }
-            #expect(stranger.log.lines.count { $0.contains("does not answer: this node has another key") } == 1)
+            #expect(stranger.log.lines.count { $0.contains("without responding: this node has a different key") } == 1)
             for member in members {
                 #expect(
                     member.log.lines.count { $0.contains("fault=unknown_key") && $0.contains("transport=tcp") } == 1
@@ -42,7 +42,7 @@ struct KeyTests {
         }
     }
 
-    @Test("a node without a key, or of another cluster, joins nothing")
+    @Test("a node without a key or with another cluster name cannot join")
     func otherCluster() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -57,17 +57,17 @@ struct KeyTests {
             try await one.log.until("fault=bad_seal")
             #expect(one.told.value.view?.members.count == 1)
             for node in [careless, neighbour] {
-                try await node.log.until("is of another cluster")
+                try await node.log.until("or cluster name (cluster.name)")
                 #expect(node.told.value.joins == 0)
             }
         }
     }
 
-    @Test("keys change while the cluster runs: added everywhere, used, removed")
+    @Test("keys can be rotated while the cluster runs")
     func rotate() async throws {
         let folder = try Folder()
         let keys = try ["one.key", "two.key", "three.key"].map { try folder.writeKeys(1, name: $0) }
-        // Not even a busy machine gives anybody up.
+        // Avoid false failures, even on a busy machine.
         var patient = TestNode.gossip
         patient.suspicion = .seconds(30) ... .seconds(30)
         let one = try TestNode("one", security: keys[0], gossip: patient)
@@ -90,7 +90,7 @@ struct KeyTests {
                     }
                     let keys = try #require(try node.service.readKeys())
                     node.service.replaceKeys(keys)
-                    // Whatever step each node is at, all of them understand one another.
+                    // All nodes can communicate at every step of the rotation.
                     weight += 1
                     #expect(await node.service.decide(subject, value: weight))
                     let wanted = weight

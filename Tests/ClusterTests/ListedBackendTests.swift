@@ -7,13 +7,13 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Which backends operators add and remove", .timeLimit(.minutes(3)))
+@Suite("Backends added and removed by operators", .timeLimit(.minutes(3)))
 struct ListedBackendTests {
     private let one = Decision.Subject(pool: "web", backend: "10.0.0.1:80", property: .presence)
     private let two = Decision.Subject(pool: "web", backend: "[fd00::2]:80", property: .presence)
     private let drain = Decision.Subject(pool: "web", backend: "b", property: .drain)
 
-    @Test("what is decided at one node holds at once there, in time at all, and at a newcomer when it has joined")
+    @Test("a change applies locally at once, then on all nodes, and on new nodes as they join")
     func reachAll() async throws {
         let first = try TestNode("one")
         let seed = try await first.start()
@@ -36,7 +36,7 @@ struct ListedBackendTests {
         #expect(await first.service.decide(self.one, value: Decision.removed) == false)
     }
 
-    @Test("it outlives a restart in a file of its own, beside that of the other decisions")
+    @Test("additions survive a restart in a separate file")
     func outliveRestart() async throws {
         let folder = try Folder()
         let before = try TestNode("one", stateDirectory: folder.path)
@@ -68,7 +68,7 @@ struct ListedBackendTests {
         return Array(bytes[..<count])
     }
 
-    @Test("a full disk is told of, and what does not fit holds; the old file stays")
+    @Test("on a full disk, the addition applies, the error is logged and the old file survives")
     func fullDisk() async throws {
         let folder = try Folder()
         let node = try TestNode("one", stateDirectory: folder.path)
@@ -82,14 +82,14 @@ struct ListedBackendTests {
             #expect(await node.service.decide(self.two, value: Decision.removed))
             #expect(await node.service.whenKept(.addition) == "\(path): write: No space left on device")
             #expect(try self.bytes(folder) == old)
-            // The other decisions have no trouble.
+            // Other overrides are still saved.
             _ = await node.service.decide(self.drain, value: 1)
             #expect(await node.service.whenKept(.override) == nil)
             #expect(node.told.value.additions.count == 2)
         }
     }
 
-    @Test("a damaged file is moved aside and told of, and lines of a later release stay")
+    @Test("a corrupt file is moved aside and logged, and lines from a newer release are preserved")
     func otherFiles() async throws {
         let folder = try Folder()
         try folder.write("additions-one.txt", "apus additions 1\nremove 1 5.0 - one web b\nend 1 0\n")
@@ -112,7 +112,7 @@ struct ListedBackendTests {
         #expect(kept.otherLines == lines && kept.decisions.map(\.subject) == [self.one])
     }
 
-    @Test("a node without a cluster keeps it the same way")
+    @Test("a standalone node saves additions too")
     func standalone() async throws {
         let folder = try Folder()
         let before = try TestNode("one", isAlone: true, stateDirectory: folder.path)
@@ -130,7 +130,7 @@ struct ListedBackendTests {
         await after.service.close()
     }
 
-    @Test("a node asks the others what a name stands for, and the youngest list counts")
+    @Test("a node resolves names through peers, and the freshest result wins")
     func names() async throws {
         let asking = try TestNode("one")
         let seed = try await asking.start()

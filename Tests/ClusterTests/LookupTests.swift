@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Seeds by name", .timeLimit(.minutes(3)))
 struct LookupTests {
-    /// A name service of a test: a host's addresses, as told last.
+    /// Creates a node whose DNS results the test controls.
     private func node(
         _ name: String,
         seeds: [ClusterSettings.Seed],
@@ -27,7 +27,7 @@ struct LookupTests {
         return try TestNode(name, seeds: seeds, lookup: lookup)
     }
 
-    @Test("a name is looked up again until it leads to a member, and again after that")
+    @Test("a seed name is resolved repeatedly, before and after it leads to a member")
     func lookUpAgain() async throws {
         let one = try TestNode("one")
         let place = try await one.start()
@@ -38,7 +38,7 @@ struct LookupTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await two.log.until("cannot look up a seed", "seed.example", "unknown")
-            // It leads to somebody who is no member, and answers nothing.
+            // The name resolves to a socket that never responds.
             let wrong = PeerAddress(nobody.address)
             names.change { $0["seed.example"] = wrong }
             try await two.told.until { $0.view != nil }
@@ -49,7 +49,7 @@ struct LookupTests {
             try await two.told.until { $0.joins == 1 }
             try await two.untilOthers("one")
             try await one.untilOthers("two")
-            // The member ends, and another one takes over its name at another address.
+            // The member stops, and the DNS name moves to another member's address.
             try await one.kill()
             try await two.told.until { $0.state(of: "one") == .dead }
             let three = try TestNode("three")
@@ -65,7 +65,7 @@ struct LookupTests {
         try await nobody.close()
     }
 
-    @Test("a seed by the name of this host is found", arguments: ["localhost", "127.0.0.1"])
+    @Test("a seed with a local host name resolves", arguments: ["localhost", "127.0.0.1"])
     func realName(host: String) async throws {
         let one = try TestNode("one")
         let port = try await one.start().port

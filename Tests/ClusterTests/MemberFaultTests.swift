@@ -3,9 +3,9 @@ import Testing
 
 @testable import Cluster
 
-@Suite("What operators are told of traffic that does not pass")
+@Suite("Member connectivity diagnostics")
 struct MemberFaultTests {
-    /// The troubles of a node `own` at 192.0.2.1, whose other members are at 192.0.2.2 and so on.
+    /// The problems that node `own` at 192.0.2.1 reports for members at 192.0.2.2 and up.
     private func troubles(_ others: [(name: String, isTCPOnly: Bool)]) throws -> [String] {
         let members = try ([("own", false)] + others).enumerated().map { index, member in
             let address = try #require(PeerAddress(bytes: [192, 0, 2, UInt8(index + 1)], port: 7_946))
@@ -21,14 +21,14 @@ struct MemberFaultTests {
         return MemberFault.troubles(in: view).map { "\($0.name) \($0.text)" }
     }
 
-    @Test("a member that UDP does not reach is named with its port")
+    @Test("a member that is unreachable over UDP is reported with its port")
     func one() throws {
         let found = try troubles([("a", false), ("b", true)])
-        #expect(found == ["b cannot be reached over UDP, though TCP passes: open 192.0.2.3:7946 for UDP"])
+        #expect(found == ["b cannot be reached over UDP, though TCP works: open 192.0.2.3:7946 for UDP"])
         #expect(try troubles([("a", true)]).first?.contains("192.0.2.2:7946") == true)
     }
 
-    @Test("where it reaches no member the port of this host is named")
+    @Test("if UDP fails for all members, the local port is reported")
     func all() throws {
         let found = try troubles([("a", true), ("b", true)])
         let text = "cannot be reached over UDP, like all others: open 192.0.2.1:7946 for UDP, on this host"

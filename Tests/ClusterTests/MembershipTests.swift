@@ -5,9 +5,9 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Members that come and go", .timeLimit(.minutes(3)))
+@Suite("Membership changes", .timeLimit(.minutes(3)))
 struct MembershipTests {
-    @Test("a node that shuts down is seen to have left, not to have died")
+    @Test("a node that shuts down is marked as left, not dead")
     func leave() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -23,7 +23,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a node that restarts while all seeds are down is found by those who knew it")
+    @Test("a node that restarts while all seeds are down is found by its former peers")
     func restartWithoutSeeds() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -48,7 +48,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a node that vanishes is given up, and its counts with it")
+    @Test("a crashed node is declared dead and its counts are dropped")
     func vanish() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -65,7 +65,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a node that restarts replaces its earlier self, whose load is void")
+    @Test("a restarted node replaces its previous epoch, whose load is dropped")
     func restart() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -87,7 +87,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("what a node says of itself reaches the others")
+    @Test("a node's metadata reaches the other members")
     func tellFacts() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -103,7 +103,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("of nodes with one name the oldest keeps it, however soon the others came, and they take others")
+    @Test("in a name conflict, the oldest node keeps the name and the others are renamed")
     func shareName() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -120,16 +120,16 @@ struct MembershipTests {
         try await withNodes([one, older] + clones) {
             try await one.untilOthers("two", "two~2", "two~3")
             try await older.untilOthers("one", "two~2", "two~3")
-            try await older.log.until("error: another node has begun with this node's name: this one keeps it")
+            try await older.log.until("error: another node started with this node's name: keeping the name")
             #expect(older.told.value.names.isEmpty)
             for clone in clones {
-                try await clone.log.until("error: another node has this node's name: this one takes part under another")
+                try await clone.log.until("error: node name already in use: joining under a different name")
             }
             #expect(Set(clones.flatMap(\.told.value.names)) == ["two~2", "two~3"])
         }
     }
 
-    @Test("of two that began in the same millisecond one keeps the name")
+    @Test("of two nodes with the same name and epoch, one keeps the name")
     func beginTogether() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -143,7 +143,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a node whose clock went back between two starts begins anew")
+    @Test("a node whose clock went back between starts takes a new epoch")
     func clockWentBack() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -157,7 +157,7 @@ struct MembershipTests {
         let after = try TestNode("two", epoch: 1_000, seeds: [seed], security: security, wallClock: { 1_500 })
         try await after.start()
         try await withNodes([one, after]) {
-            try await after.log.until("begins anew")
+            try await after.log.until("rejoining with a new epoch")
             try await one.told.until { told in
                 told.view?.living.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
             }
@@ -166,7 +166,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("so does one that the others have forgotten since")
+    @Test("a purged node whose clock went back also takes a new epoch")
     func clockWentBackLater() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
@@ -189,7 +189,7 @@ struct MembershipTests {
         }
     }
 
-    @Test("a socket that breaks is opened again at the same port")
+    @Test("a failed socket is reopened on the same port")
     func reopen() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -199,13 +199,13 @@ struct MembershipTests {
             try await two.untilOthers("one")
             let runner = one.service.runner
             try await runner.eventLoop.submit { runner.socket?.close() }.get()
-            try await one.log.until("the UDP socket broke")
+            try await one.log.until("cluster UDP socket failed")
             let views = two.told.value.loads.values.map(\.count).reduce(0, +)
             try await two.told.until { $0.loads.values.map(\.count).reduce(0, +) > views + 5 }
         }
     }
 
-    @Test("a member that only TCP reaches is not given up, and shown as such")
+    @Test("a member reachable only over TCP stays alive and is flagged")
     func blockedUDP() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
@@ -220,7 +220,7 @@ struct MembershipTests {
             try await one.told.until { told in
                 told.view?.members.contains { $0.identity.name == "two" && $0.isTCPOnly && $0.state == .alive } ?? false
             }
-            try await one.log.until("UDP does not reach a member")
+            try await one.log.until("member is reachable over TCP but not UDP")
             #expect(one.told.value.gone.isEmpty)
             let taken = await two.service.report().traffic
                 .first { $0.direction == .in && $0.transport == .tcp && $0.outcome == "taken" }

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Cluster
 
-@Suite("What operators ask of a cluster", .timeLimit(.minutes(2)))
+@Suite("Operator commands", .timeLimit(.minutes(2)))
 struct OperatorTests {
-    @Test("a member that died is forgotten by all, and others are not")
+    @Test("only a dead member can be forgotten, and all nodes remove it")
     func forget() async throws {
         let one = try TestNode("one")
         #expect(await one.service.forget("two") == .unavailable)
@@ -31,10 +31,10 @@ struct OperatorTests {
         }
     }
 
-    @Test("members' programs answer one another, and who does not is named", arguments: [false, true])
+    @Test("members respond to peer queries, and unresponsive ones are reported", arguments: [false, true])
     func inquiries(isSealed: Bool) async throws {
         let folder = try Folder()
-        // The nodes read the keys in it.
+        // The nodes read their keys from this directory.
         defer { withExtendedLifetime(folder) {} }
         let security = isSealed ? try folder.writeKeys(7) : .insecure
         let one = try TestNode("one", security: security)
@@ -54,13 +54,13 @@ struct OperatorTests {
                 ]
             )
             #expect(await one.service.inquire([], of: ["two"]) == [InquiryReply(member: "two", outcome: .silent)])
-            // It is still a member to the others, and nobody answers for it.
+            // The killed node still counts as a member but does not respond.
             try await three.kill()
             #expect(await one.service.inquire([66], of: ["three"]) == [InquiryReply(member: "three", outcome: .silent)])
         }
     }
 
-    @Test("members tell whom they reach, and all who ask at a time hear it")
+    @Test("concurrent connectivity surveys all get the result")
     func survey() async throws {
         let one = try TestNode("one")
         #expect(await one.service.surveyPaths() == nil)

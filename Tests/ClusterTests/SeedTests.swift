@@ -25,7 +25,7 @@ struct SeedTests {
         }
     }
 
-    @Test("seeds that the node's socket cannot reach do not make it the first of its cluster")
+    @Test("a node with only unreachable seeds does not start a new cluster")
     func outOfReach() async throws {
         let seed = ClusterSettings.Seed(host: "::1", port: try await Loopback.freePort())
         let node = try TestNode("one", seeds: [seed])
@@ -36,7 +36,7 @@ struct SeedTests {
         }
     }
 
-    @Test("a node that is its only seed is joined at once; among other seeds it is left out")
+    @Test("a node skips itself as a seed, and joins immediately if there is no other")
     func ownSeed() async throws {
         let port = try await Loopback.freePort()
         let own = ClusterSettings.Seed(host: self.host, port: port)
@@ -51,7 +51,7 @@ struct SeedTests {
         }
     }
 
-    @Test("a node that meets itself behind another address finds that out")
+    @Test("a node detects that a seed address leads to itself")
     func ownSeedBehindTranslation() async throws {
         let port = try await Loopback.freePort()
         // 127.0.0.2 leads to a wildcard socket as well, but here it is bound to, and another address advertised.
@@ -66,7 +66,7 @@ struct SeedTests {
         try await withNodes([node]) { try await node.told.until { $0.joins == 1 } }
     }
 
-    @Test("a node whose seeds have no address yet does not take itself for the first")
+    @Test("a node with unresolved seeds does not start a new cluster")
     func unknownSeeds() async throws {
         let node = try TestNode("one", seeds: [ClusterSettings.Seed(host: "no.such.host.invalid", port: 7_946)])
         try await node.start()
@@ -79,7 +79,7 @@ struct SeedTests {
         }
     }
 
-    @Test("IPv6 works as IPv4 does, also with both on one socket")
+    @Test("IPv6 and dual-stack sockets work")
     func addressFamilies() async throws {
         let one = try TestNode(
             "one",
@@ -92,7 +92,7 @@ struct SeedTests {
             seeds: [ClusterSettings.Seed(host: "::1", port: port)],
             bind: SocketAddress(ipAddress: "::1", port: 0)
         )
-        // Over IPv4 to the same socket; and from there it is reached over IPv4.
+        // This node talks to the same dual-stack socket over IPv4.
         let three = try TestNode(
             "three",
             seeds: [ClusterSettings.Seed(host: "127.0.0.1", port: port)],
@@ -121,7 +121,7 @@ struct SeedTests {
         }
     }
 
-    @Test("a port that is taken is an error that says so")
+    @Test("a port that is in use gives a clear error")
     func takenPort() async throws {
         let one = try TestNode("one")
         let port = try await one.start().port

@@ -4,27 +4,27 @@ import Testing
 
 @testable import Cluster
 
-@Suite("What operators are told of members to join", .timeLimit(.minutes(3)))
+@Suite("Seed diagnostics", .timeLimit(.minutes(3)))
 struct SeedTroubleTests {
     private static let lookup = SeedLookup.Intervals(eagerInterval: .milliseconds(200), patience: .milliseconds(500))
 
-    /// Waits until exactly these seeds are named, each with a word for what is wrong, and the log names them too.
+    /// Waits until exactly these seed problems are reported and logged.
     private func wait(for troubles: [(ClusterSettings.Seed, String)], at node: TestNode) async throws {
         let wanted = troubles.map { seed, word in "\(seed.host):\(seed.port) \(word)" }
         while await node.service.report().missingSeeds.map({ "\($0.name) \($0.kind)" }) != wanted {
             try await Task.sleep(for: .milliseconds(20))
         }
         for (seed, _) in troubles {
-            try await node.log.until("a member to join does not take part", "seed=\(seed.host):\(seed.port)")
+            try await node.log.until("cannot join seed", "seed=\(seed.host):\(seed.port)")
         }
     }
 
-    @Test("each that does not take part is named with what is wrong, though the node has joined others")
+    @Test("each failing seed is reported with its problem, even after the node has joined")
     func silent() async throws {
         let folder = try Folder()
         let key = try folder.writeKeys(1)
         let good = try TestNode("good", security: key)
-        // These two look for nobody, so nothing comes from them by itself.
+        // These two have no seeds, so they send nothing unsolicited.
         let stranger = try TestNode("stranger", security: folder.writeKeys(2, name: "other.key"))
         let foreigner = try TestNode("foreigner", security: key, cluster: "other")
         let web = try await Listener.open(saying: Array("HTTP/1.1 400 Bad Request\r\n\r\n".utf8))
@@ -46,7 +46,7 @@ struct SeedTroubleTests {
         await deaf.close()
     }
 
-    @Test("those that send something are told apart by it")
+    @Test("seeds that send packets are diagnosed from those packets")
     func telling() async throws {
         let folder = try Folder()
         let key = try folder.writeKeys(1)
@@ -69,7 +69,7 @@ struct SeedTroubleTests {
         try await withNodes([stranger, foreigner, careless, node]) { try await self.wait(for: troubles, at: node) }
     }
 
-    @Test("instances of the host that do not run are no trouble to another one")
+    @Test("stopped instances on the same host are not reported")
     func spare() async throws {
         let stranger = try TestNode("stranger", cluster: "other")
         let troubles = [(try await stranger.start(), "unanswered")]
@@ -79,7 +79,7 @@ struct SeedTroubleTests {
         try await node.start()
         try await withNodes([stranger, node]) {
             try await self.wait(for: troubles, at: node)
-            // The spare one has been asked as often.
+            // The stopped instance has been tried just as often.
             #expect(await node.service.report().missingSeeds.count == 1)
         }
     }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Decisions at a node without a cluster", .timeLimit(.minutes(3)))
+@Suite("Overrides on a standalone node", .timeLimit(.minutes(3)))
 struct StandaloneDecisionTests {
     private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
     private let drain = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)
@@ -21,7 +21,7 @@ struct StandaloneDecisionTests {
         Dictionary(uniqueKeysWithValues: (node.told.value.view?.decisions ?? []).map { ($0.subject, $0.value) })
     }
 
-    @Test("what is decided holds at once, until it is taken back")
+    @Test("an override applies immediately and until it is cleared")
     func decide() async throws {
         let node = try await self.started(nil)
         #expect(self.inForce(node).isEmpty)
@@ -34,7 +34,7 @@ struct StandaloneDecisionTests {
         #expect(await node.service.decide(self.weight, value: 8) == false)
     }
 
-    @Test("decisions outlive the node, those taken back do not come back, and a cluster's node reads the same file")
+    @Test("set and cleared overrides survive a restart, and a cluster node reads the same file")
     func outlive() async throws {
         let folder = try Folder()
         let before = try await self.started(folder.path)
@@ -46,7 +46,7 @@ struct StandaloneDecisionTests {
         #expect(folder.names == ["overrides-one.txt"])
         let after = try await self.started(folder.path)
         #expect(self.inForce(after) == [self.weight: 4])
-        // Whatever the clock says now, the next word is the last one.
+        // A new override wins even if the clock went back.
         self.clock.change { $0 -= 3_600_000 }
         #expect(await after.service.decide(self.weight, value: 5))
         await after.service.close()
@@ -62,7 +62,7 @@ struct StandaloneDecisionTests {
         await again.service.close()
     }
 
-    @Test("a decision with an expiry ends by itself, and does not come back with a restart")
+    @Test("an expired override does not return after a restart")
     func expire() async throws {
         let folder = try Folder()
         let before = try await self.started(folder.path)
@@ -76,7 +76,7 @@ struct StandaloneDecisionTests {
         await after.service.close()
     }
 
-    @Test("a damaged file is moved aside and told of")
+    @Test("a corrupt file is moved aside and logged")
     func surviveDamage() async throws {
         let folder = try Folder()
         try folder.write("overrides-one.txt", "apus overrides 1\ndrain 1 5.0 - one api b\nend 1 0\n")
@@ -88,19 +88,19 @@ struct StandaloneDecisionTests {
         #expect(folder.names == ["overrides-one.txt", "overrides-one.txt.damaged"])
     }
 
-    @Test("a file that cannot be read is told of and stays as it is, and so is what does not outlive the node")
+    @Test("an unreadable file is logged and left untouched, and new overrides are reported as unsaved")
     func leaveUnreadable() async throws {
         let folder = try Folder()
         try folder.makeFolder("overrides-one.txt")
         let node = try await self.started(folder.path)
-        try await node.log.until("kept decisions cannot be read", "it is a directory")
+        try await node.log.until("cannot read the overrides file", "it is a directory")
         #expect(await node.service.decide(self.weight, value: 9))
-        #expect(await node.service.whenKept(.override)?.contains("is left alone") == true)
+        #expect(await node.service.whenKept(.override)?.contains("not overwriting") == true)
         await node.service.close()
         #expect(folder.names == ["overrides-one.txt"])
     }
 
-    @Test("lines of a later release are still in the file after a decision")
+    @Test("rewriting the file preserves lines from a newer release")
     func rewriteLaterLines() async throws {
         let folder = try Folder()
         let lines = [Array("max_connections 5 5.0 - one api b".utf8)]
@@ -114,7 +114,7 @@ struct StandaloneDecisionTests {
         #expect(found.text.decisions.map(\.subject) == [self.drain])
     }
 
-    @Test("a node of another name goes on with the decisions of the one before")
+    @Test("a renamed node adopts its predecessor's overrides")
     func inherit() async throws {
         let folder = try Folder()
         let before = try await self.started(folder.path)
@@ -130,7 +130,7 @@ struct StandaloneDecisionTests {
         await last.service.close()
     }
 
-    @Test("what cannot be kept is told of once, and holds all the same")
+    @Test("overrides that cannot be saved are logged once and still apply")
     func holdUnkept() async throws {
         let node = try await self.started("/nonexistent")
         for value in 1...20 as ClosedRange<UInt32> { #expect(await node.service.decide(self.weight, value: value)) }
@@ -139,7 +139,7 @@ struct StandaloneDecisionTests {
             await node.service.whenKept(.override) == "/nonexistent/overrides-one.txt: open: No such file or directory"
         )
         await node.service.close()
-        #expect(node.log.lines.filter { $0.contains("decisions are not kept") }.count == 1)
+        #expect(node.log.lines.filter { $0.contains("cannot save overrides") }.count == 1)
         #expect(node.log.lines.contains { $0.contains("/nonexistent/overrides-one.txt: open: No such file") })
     }
 }

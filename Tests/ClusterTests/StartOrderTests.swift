@@ -6,11 +6,11 @@ import Testing
 @Suite("Starting in any order", .timeLimit(.minutes(3)))
 struct StartOrderTests {
     @Test(
-        "three nodes that name one another as seeds find one another, whoever starts first",
+        "three nodes that list each other as seeds join in any start order",
         arguments: [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]]
     )
     func anyOrder(order: [Int]) async throws {
-        // Their addresses are known before there is anybody behind them.
+        // The NAT addresses are known before the nodes start.
         let fronts = [try await Translator.open(), try await Translator.open(), try await Translator.open()]
         let names = ["one", "two", "three"]
         let nodes = try names.enumerated().map { index, name in

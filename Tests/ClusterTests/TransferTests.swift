@@ -22,7 +22,7 @@ struct TransferTests {
             .first { $0.direction == direction && $0.transport == .tcp && $0.outcome == outcome }?.packets ?? 0
     }
 
-    /// An authentic request of a stranger to an insecure cluster, of about this many bytes.
+    /// A valid request of about this size from an unknown node to an insecure cluster.
     private func request(_ name: String, size: Int) throws -> [UInt8] {
         let own = MemberIdentity(name: name, epoch: 5)
         let max = GossipSettings().transferMax
@@ -32,13 +32,13 @@ struct TransferTests {
         return Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
     }
 
-    @Test("a seed that takes the connection and says nothing has its time, and no more")
+    @Test("a seed that accepts the connection but never responds times out")
     func silentSeed() async throws {
         let silent = try await Listener.open()
         let node = try TestNode("one", seeds: [silent.seed], gossip: self.hasty)
         try await node.start()
         try await withNodes([node]) {
-            // Asked again after that: the node does not wait for it for ever, and does not give up.
+            // The node retries after the timeout.
             try await silent.record.until { $0.opened >= 2 && $0.closed >= 1 }
             #expect(await self.count(node, .out, "timeout") >= 1)
             #expect(node.told.value.joins == 0)
@@ -47,7 +47,7 @@ struct TransferTests {
     }
 
     @Test(
-        "a seed whose answer is nonsense or claims too much is not listened to",
+        "a malformed or oversized response from a seed is dropped",
         arguments: [
             ("oversized", [0x7F, 0xFF, 0xFF, 0xFF]), ("oversized", [0, 0, 0, 0]),
             ("foreign", [0, 16, 0, 0] + [UInt8](repeating: 7, count: 400)),
@@ -81,7 +81,7 @@ struct TransferTests {
         for listener in bad { await listener.close() }
     }
 
-    @Test("a request that trickles in has the time of any other")
+    @Test("a slow request gets no extra time")
     func trickle() async throws {
         let node = try TestNode("one", gossip: self.hasty)
         let place = try await node.start()
@@ -98,11 +98,11 @@ struct TransferTests {
             sender.cancel()
             #expect(await self.count(node, .in, "timeout") == 1)
             #expect(await self.count(node, .in, "taken") == 0)
-            try await node.log.until("a connection ended without a request", "outcome=timeout")
+            try await node.log.until("cluster connection closed without a complete request", "outcome=timeout")
         }
     }
 
-    @Test("unfinished requests share one limit of memory, and the largest gives way")
+    @Test("incomplete requests share a memory limit, and the largest is evicted")
     func sharedMemory() async throws {
         var settings = TestNode.gossip
         settings.transferMax = 1 << 20
@@ -118,9 +118,9 @@ struct TransferTests {
                 try? await stream.send(Array(bytes.dropLast()))
                 streams.append(stream)
             }
-            try await node.log.until("a connection ended without a request", "outcome=refused")
+            try await node.log.until("cluster connection closed without a complete request", "outcome=refused")
             #expect(streams.count { $0.isClosed.value } <= 2)
-            // Those that wait keep nobody out who finishes.
+            // Stalled requests do not block a complete one.
             let last = try await Stream.connect(to: place)
             try await last.send(bytes)
             try await last.isClosed.until { $0 }
@@ -129,7 +129,7 @@ struct TransferTests {
         }
     }
 
-    @Test("a node asks only so many at once")
+    @Test("outgoing exchanges have a concurrency limit")
     func ownLimit() async throws {
         let silent = try await Listener.open()
         let loop = MultiThreadedEventLoopGroup.singleton.next()
@@ -144,7 +144,7 @@ struct TransferTests {
         #expect(begun.0.filter { $0 }.count == StreamClient.exchangesMax)
         #expect(begun.0.suffix(3) == [false, false, false])
         try await silent.record.until { $0.opened == StreamClient.exchangesMax }
-        // All of them end when the node does.
+        // All exchanges are cancelled on shutdown.
         try await loop.submit { begun.1.value.cancelAll() }.get()
         try await silent.record.until { $0.closed == StreamClient.exchangesMax }
         await silent.close()

@@ -6,12 +6,12 @@ import Testing
 
 @Suite("Nodes behind address translation", .timeLimit(.minutes(3)))
 struct TranslationTests {
-    @Test("nodes that know one another by translated addresses alone join, hear one another and stay")
+    @Test("nodes that know only each other's NAT addresses form a stable cluster")
     func advertise() async throws {
         let folder = try Folder()
         let security = try folder.writeKeys(1)
         let fronts = [try await Translator.open(), try await Translator.open(), try await Translator.open()]
-        // The first one is in nobody's way to the others, so that each knows the others by their fronts.
+        // The seed does not relay traffic, so each node reaches the others at their NAT addresses.
         let seed = fronts[0].seed
         let nodes = try ["one", "two", "three"].enumerated().map { index, name in
             try TestNode(name, seeds: [seed], security: security, advertise: fronts[index].address)
@@ -23,14 +23,14 @@ struct TranslationTests {
             try await nodes[2].untilOthers("one", "two")
             for node in nodes {
                 try await node.told.until { $0.joins == 1 }
-                // A second of everybody's load: probes, their answers, and news find their way too.
+                // Wait for a second of load reports, so that probes, acks and updates cross the NAT too.
                 for other in nodes where other.name != node.name {
                     try await node.told.until { ($0.loads[other.identity]?.count ?? 0) > 50 }
                 }
                 #expect(node.told.value.gone.isEmpty)
                 let report = await node.service.report()
                 #expect(Set(report.members.map(\.address)) == Set(fronts.map(\.address.text)))
-                // Over UDP all the time.
+                // No member ever fell back to TCP.
                 #expect(!node.told.value.views.contains { $0.members.contains { $0.isTCPOnly } })
                 #expect(!node.told.value.views.contains { $0.members.contains { $0.state == .dead } })
             }
@@ -38,7 +38,7 @@ struct TranslationTests {
         for front in fronts { await front.close() }
     }
 
-    @Test("an advertised port of 0 is the port bound to")
+    @Test("an advertised port of 0 means the bound port")
     func advertisedPort() async throws {
         let node = try TestNode("one", advertise: SocketAddress(ipAddress: "127.0.0.9", port: 0))
         let port = try await node.start().port

@@ -32,12 +32,7 @@ struct HostAddress: Equatable {
         }
     }
 
-    /// The address of the other IP version on the interface that has this one.
-    ///
-    /// - Parameters:
-    ///   - address: The one that is known.
-    ///   - host: All addresses of the host.
-    /// - Returns: The first that other hosts can use; nil when there is none.
+    /// Returns the first externally usable address of the other IP version on the same interface as `address`.
     static func sibling(of address: PeerAddress, among host: [HostAddress]) -> PeerAddress? {
         guard let interface = host.first(where: { $0.bytes == address.bytes })?.interface else { return nil }
         return host.lazy

@@ -2,36 +2,32 @@ import Glibc
 import Gossip
 import NIOCore
 
-/// This node's own addresses: the one bound to, those that it advertises, and the others that lead to it.
+/// This node's bound and advertised gossip addresses.
 struct OwnAddresses: Sendable {
     /// The address bound to, with its port.
     let bound: SocketAddress
     /// The address at which others reach this node.
     let advertised: PeerAddress
-    /// The address of the other IP version at which they do; nil when there is none.
+    /// The advertised address of the other IP version, if any.
     let second: PeerAddress?
     /// Why ``advertised`` was chosen.
     let grounds: Grounds
 
     /// The reasons to choose an address, from the weakest to the strongest.
     enum Grounds: Comparable {
-        /// The default route uses it as source address, or there is no network.
+        /// The source address of the default route, or the fallback on a host without a network.
         case defaultRoute
-        /// A seed on this host has it.
+        /// The address of a seed on this host.
         case ownSeed
-        /// The kernel uses it as source address for packets to a seed on another host.
+        /// The source address of the route to a seed on another host.
         case wayToSeed
-        /// The settings name it.
+        /// The address is set in the configuration.
         case given
     }
 
-    /// The addresses of a bound socket; nil when there is none to advertise.
+    /// Chooses the addresses for a bound socket, or returns nil if there is none to advertise.
     ///
-    /// - Parameters:
-    ///   - bound: The address bound to, with its port.
-    ///   - advertise: The address from the settings.
-    ///   - seeds: The seeds' addresses.
-    ///   - isHere: Whether a seed is on this host.
+    /// `advertise` is the configured address, if any.
     init?(
         bound: SocketAddress,
         advertise: SocketAddress?,
@@ -87,10 +83,10 @@ struct OwnAddresses: Sendable {
         self.grounds = grounds
     }
 
-    /// All addresses to advertise; members of earlier releases know the first only.
+    /// All addresses to advertise; older releases know the first only.
     var all: [PeerAddress] { [self.advertised] + [self.second].compactMap { $0 } }
 
-    /// The addresses to advertise, as users write them.
+    /// The advertised addresses, formatted for display.
     var text: String { self.all.map(\.text).joined(separator: ", ") }
 
     /// The IP versions that the socket can send to.
@@ -100,14 +96,9 @@ struct OwnAddresses: Sendable {
         return bound.isIPv4 ? .v4 : .v6
     }
 
-    /// Combines these newly chosen addresses with the former ones, which stay where they are still valid.
+    /// Merges these newly chosen addresses with the previous ones, which are kept while still valid.
     ///
-    /// A host may have several suitable addresses, and the members should not have to switch between them repeatedly.
-    ///
-    /// - Parameters:
-    ///   - before: The addresses so far.
-    ///   - hostAddresses: The addresses that the host has now.
-    /// - Returns: The addresses to advertise.
+    /// A host may have several suitable addresses, and members should not flap between them.
     func keeping(_ before: OwnAddresses, hostAddresses: Set<[UInt8]>) -> OwnAddresses {
         let isLost = before.isLost(among: hostAddresses)
         let first = (isLost ? self.advertised.isLoopback : self.grounds <= before.grounds) ? before : self

@@ -3,7 +3,9 @@ import Gossip
 import NIOCore
 
 extension PeerAddress {
-    /// An IP socket's address; nil for any other, and for port 0.
+    /// Converts an IP socket address.
+    ///
+    /// Returns nil for other families and for port 0.
     init?(_ address: SocketAddress) {
         switch address {
         case .v4(let address):
@@ -29,7 +31,7 @@ extension PeerAddress {
             ? self.bytes[0] == 169 && self.bytes[1] == 254 : self.bytes[0] == 0xFE && self.bytes[1] & 0xC0 == 0x80
     }
 
-    /// The address of a socket of its own family.
+    /// The socket address in this address's own family.
     var socketAddress: SocketAddress {
         if self.isIPv4 {
             var address = sockaddr_in()
@@ -47,7 +49,7 @@ extension PeerAddress {
         return Self.v6([UInt8](repeating: 0, count: 10) + [0xFF, 0xFF] + self.bytes, port: self.port, scope: 0)
     }
 
-    /// The address as users write it.
+    /// The address formatted for display.
     var text: String {
         self.socketAddress.text
     }
@@ -63,7 +65,7 @@ extension PeerAddress {
 }
 
 extension SocketAddress {
-    /// The address as users write it: `127.0.0.1:7946` or `[::1]:7946`.
+    /// The address formatted for display: `127.0.0.1:7946` or `[::1]:7946`.
     var text: String {
         guard let ip = self.ipAddress, let port = self.port else { return self.description }
         return self.protocol == .inet ? "\(ip):\(port)" : "[\(ip)]:\(port)"

@@ -2,7 +2,7 @@ import Base
 import Glibc
 import Gossip
 
-/// The seeds' addresses, as far as they are known.
+/// The resolved addresses of the configured seeds.
 struct SeedBook: Sendable {
     /// The result of looking up all seeds.
     struct Findings: Sendable {
@@ -14,7 +14,7 @@ struct SeedBook: Sendable {
     /// Why a seed has no address.
     struct Failure: Sendable {
         var reason: String
-        /// When the first look-up failed.
+        /// When the first lookup failed.
         var since: Duration
     }
 
@@ -29,14 +29,13 @@ struct SeedBook: Sendable {
 
     private let seeds: [ClusterSettings.Seed]
     private var known: [[PeerAddress]?]
-    /// Why the addresses of seeds were never found, and since when they are looked up.
+    /// For each seed that has never resolved, the error and the time of the first failure.
     private var failures: [Failure?]
-    /// The addresses of this host's interfaces, as of the last look-up.
+    /// The addresses of this host's interfaces, as of the last lookup.
     private(set) var hostAddresses: Set<[UInt8]> = []
     /// Seeds' addresses that this host has had: they still count as its own while their interface is down.
     private var ownSeeds: Set<[UInt8]> = []
 
-    /// Begins without any known address.
     init(_ seeds: [ClusterSettings.Seed]) {
         self.seeds = Array(seeds.prefix(ClusterSettings.seedsMax))
         self.known = self.seeds.map { _ in nil }
@@ -80,9 +79,9 @@ struct SeedBook: Sendable {
         )
     }
 
-    /// Takes in the result of a look-up; a seed that was not found this time keeps its former addresses.
+    /// Applies a lookup result and returns the seeds that failed to resolve.
     ///
-    /// - Returns: The seeds that were not found, and why.
+    /// These keep their previous addresses.
     mutating func receive(_ findings: Findings, now: Duration) -> [(seed: ClusterSettings.Seed, reason: String)] {
         self.hostAddresses = findings.hostAddresses
         var missing: [(seed: ClusterSettings.Seed, reason: String)] = []
@@ -104,7 +103,7 @@ struct SeedBook: Sendable {
 
     func isHere(_ seed: PeerAddress) -> Bool { seed.isLoopback || self.ownSeeds.contains(seed.bytes) }
 
-    /// The seeds' addresses to ask: without this node's own, and those that its socket cannot send to.
+    /// The seed addresses to contact, excluding this node's own and those that its socket cannot reach.
     func addresses(for own: OwnAddresses) -> [PeerAddress] {
         var addresses: [PeerAddress] = []
         for address in self.found where addresses.count < ClusterSettings.seedsMax {

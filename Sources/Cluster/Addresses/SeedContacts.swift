@@ -1,25 +1,25 @@
 import Gossip
 
-/// What came of this node's attempts to talk with its seeds, for operators.
+/// Tracks failed attempts to contact seeds, for diagnostics.
 struct SeedContacts {
-    /// Why a seed does not take part.
+    /// Why a seed is not in the cluster.
     enum Trouble: Sendable, CaseIterable {
-        /// It takes requests and answers none: it cannot open them.
+        /// The seed accepts requests but never responds, because it cannot decrypt them.
         case unanswered
-        /// It seals with a key that this node does not have.
+        /// The seed uses a key that this node does not have.
         case otherKey
-        /// What it sends has this node's key and another seal.
+        /// The seed uses this node's key, but its packets fail authentication.
         case otherCluster
-        /// No connection over TCP.
+        /// TCP connections fail.
         case unreachable
-        /// It takes connections and says nothing.
+        /// The seed accepts connections but sends nothing.
         case silent
-        /// What answers there is no member.
+        /// The service at this address is not an Apus node.
         case foreign
         /// All its addresses are of an IP version that this node's socket does not have.
         case otherVersion
 
-        /// What a packet or frame that was dropped says of its sender; nil when that speaks not against it.
+        /// The problem that a dropped packet or frame indicates about its sender, if any.
         init?(_ fault: PacketFault, _ transport: TrafficCount.Transport) {
             switch fault {
             case .unknownKey, .unsealed: self = .otherKey
@@ -30,7 +30,7 @@ struct SeedContacts {
         }
     }
 
-    /// How long attempts must have failed.
+    /// How long attempts must keep failing before they are reported.
     let patience: Duration
 
     private struct Contact {
@@ -45,32 +45,34 @@ struct SeedContacts {
         self.patience = patience
     }
 
-    /// Notes the outcome of an attempt, or of a packet from there; nil when the other understood it.
+    /// Records the outcome of a contact attempt or of an incoming packet.
+    ///
+    /// Nil means success.
     mutating func note(_ trouble: Trouble?, at address: PeerAddress, now: Duration) {
         guard let trouble else { return contacts[address] = nil }
         guard var contact = contacts[address] else {
             return contacts[address] = Contact(trouble: trouble, since: now, lastAt: now)
         }
         contact.lastAt = now
-        // What it sends says more than that it does not answer.
+        // A key or cluster mismatch is more specific than a missing response.
         let isVague = trouble == .unanswered && (contact.trouble == .otherKey || contact.trouble == .otherCluster)
         if !isVague { contact.trouble = trouble }
         contacts[address] = contact
     }
 
-    /// Forgets what was wrong at addresses where members live by now.
+    /// Clears the problems of addresses that now have a live member.
     mutating func forget(where isLiving: (PeerAddress) -> Bool) {
         for address in contacts.keys where isLiving(address) { contacts[address] = nil }
     }
 
-    /// What has kept an address from taking part for a while; nil when nothing is known against it.
+    /// The problem at an address, if it has outlasted the grace period.
     func trouble(at address: PeerAddress) -> Trouble? {
         contacts[address].flatMap { $0.lastAt - $0.since >= self.patience ? $0.trouble : nil }
     }
 }
 
 extension SeedContacts.Trouble {
-    /// A word for programs.
+    /// The machine-readable name.
     var name: String {
         switch self {
         case .unanswered: "unanswered"
@@ -83,16 +85,16 @@ extension SeedContacts.Trouble {
         }
     }
 
-    /// What is wrong, and what to do.
+    /// The problem and its remedy.
     var text: String {
         switch self {
         case .unanswered:
-            "takes requests and answers none: it has another key or another cluster's name; compare cluster.key_file and cluster.name"
-        case .otherKey: "has another key: give both nodes the same cluster.key_file"
-        case .otherCluster: "is of another cluster: give both nodes the same cluster.name"
+            "closes connections without responding: check that cluster.key_file and cluster.name match"
+        case .otherKey: "uses a different key: give both nodes the same cluster.key_file"
+        case .otherCluster: "belongs to a different cluster: give both nodes the same cluster.name"
         case .unreachable: "cannot be reached over TCP: start it, or open its port for UDP and TCP"
-        case .silent: "does not answer, though it takes connections: correct its port in cluster.join, or start it anew"
-        case .foreign: "is no member: correct its address in cluster.join"
+        case .silent: "accepts connections but does not respond: correct its port in cluster.join, or restart it"
+        case .foreign: "is not an Apus node: correct its address in cluster.join"
         case .otherVersion: "has only addresses of the other IP version: set cluster.address to [::] with its port"
         }
     }

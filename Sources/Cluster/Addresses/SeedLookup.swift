@@ -2,27 +2,27 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// Looks up seeds on threads that may block, until it is closed.
+/// Resolves seeds on blocking threads.
 ///
-/// A look-up cannot be cancelled, and may last longer than the node. What it finds after ``close()`` is dropped, since the event
-/// loop may have ended as well.
+/// A lookup cannot be cancelled and may outlive the node. Results after ``close()`` are dropped, since the event loop
+/// may have shut down.
 final class SeedLookup: Sendable {
-    /// How and how often to look up.
+    /// The lookup function and its timing.
     struct Intervals: Sendable {
-        /// Between two look-ups.
+        /// The normal interval between lookups.
         var interval = Duration.seconds(30)
-        /// Between two look-ups while the addresses of some seed were never found, or the node has not joined.
+        /// The interval while a seed has never resolved or the node has not joined.
         var eagerInterval = Duration.seconds(3)
-        /// How long a seed must have failed until operators are told: other nodes may just be starting.
+        /// How long a seed must keep failing before it is reported, since other nodes may still be starting.
         var patience = Duration.seconds(10)
-        /// Performs the look-up; blocks.
+        /// Performs the lookup; blocks.
         var find: @Sendable ([ClusterSettings.Seed]) -> SeedBook.Findings = { SeedBook.lookUp($0) }
     }
 
     private struct State {
         var isClosed = false
         var lastID = 0
-        /// The promises of look-ups in progress.
+        /// The promises of lookups in progress.
         var waiting: [Int: EventLoopPromise<SeedBook.Findings>] = [:]
     }
 
@@ -39,19 +39,15 @@ final class SeedLookup: Sendable {
     private let eventLoop: any EventLoop
     private let state = NIOLockedValueBox(State())
 
-    /// Prepares look-ups; begins none.
-    ///
-    /// - Parameters:
-    ///   - eventLoop: The event loop on which results are delivered.
-    ///   - settings: How to look up.
+    /// Creates a resolver that delivers its results on `eventLoop`.
     init(eventLoop: any EventLoop, settings: Intervals) {
         self.eventLoop = eventLoop
         self.settings = settings
     }
 
-    /// Looks up all of the seeds.
+    /// Resolves the seeds.
     ///
-    /// - Returns: What was found; fails with ``ClusterError/ended`` once closed.
+    /// Fails with ``ClusterError/ended`` after ``close()``.
     func look(up seeds: [ClusterSettings.Seed]) -> EventLoopFuture<SeedBook.Findings> {
         let promise = self.eventLoop.makePromise(of: SeedBook.Findings.self)
         let id: Int? = self.state.withLockedValue { state in
@@ -72,7 +68,7 @@ final class SeedLookup: Sendable {
         return promise.futureResult
     }
 
-    /// Fails all look-ups in progress; to be called on the event loop.
+    /// Fails all lookups in progress; to be called on the event loop.
     func close() {
         self.eventLoop.assertInEventLoop()
         let waiting = self.state.withLockedValue { state in

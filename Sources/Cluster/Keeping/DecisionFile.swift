@@ -2,17 +2,19 @@ import Base
 import Glibc
 import Gossip
 
-/// The file in which a node saves its decisions of one kind, beside those of other nodes; all functions block.
+/// The file in which a node saves its overrides of one kind.
+///
+/// All methods block.
 struct DecisionFile: Sendable {
     struct Found: Equatable, Sendable {
         /// The state of the node's own file.
         enum Own: Equatable, Sendable {
             case read
-            /// There is none, and these files of other nodes were read in its place.
+            /// The file does not exist, so these files of other nodes were read instead.
             case missing(others: [String])
-            /// Its contents are damaged, and it was moved to this path.
+            /// The file is corrupt and was moved to this path.
             case damaged(movedTo: String)
-            /// It cannot be read, for this reason, and is left as it is.
+            /// The file cannot be read for this reason and is left untouched.
             case unreadable(String)
         }
 
@@ -20,7 +22,7 @@ struct DecisionFile: Sendable {
         var own = Own.missing(others: [])
     }
 
-    /// The most files of other nodes that are read; there is one for each name under which a node made decisions.
+    /// The most files of other nodes that are read; there is one for each name under which a node made overrides.
     private static let othersMax = 100
     private static let suffix = ".txt"
 
@@ -29,16 +31,16 @@ struct DecisionFile: Sendable {
     private let folder: String
     private var prefix: String { "\(self.kind.rawValue)-" }
 
-    /// The file of a node of this name, which is encoded so that the path cannot lead out of the folder.
+    /// Creates the file reference for a node, encoding its name to prevent path traversal.
     init(_ kind: Decision.Kind, in folder: String, nodeName: String) {
         self.kind = kind
         self.folder = folder
         self.path = "\(folder)/\(kind.rawValue)-\(PercentText.encode(nodeName))\(Self.suffix)"
     }
 
-    /// Reads the decisions from before the start.
+    /// Reads the saved overrides.
     ///
-    /// `isHeir`: Whether those of other nodes count where there is no own file.
+    /// If the file is missing and `adoptsOthers` is set, reads other nodes' files instead.
     func read(isHeir: Bool) -> Found {
         do throws(FileFailure) {
             let bytes = try NamedFile(path: self.path, sizeMax: DecisionText.sizeMax).bytes
@@ -52,16 +54,13 @@ struct DecisionFile: Sendable {
         }
     }
 
-    /// Replaces the contents of the node's own file.
+    /// Replaces the file's contents, or returns an error message.
     ///
-    /// - Parameters:
-    ///   - text: The new contents.
-    ///   - isGuarded: Whether the file could not be read, and must not be replaced while it is there.
-    /// - Returns: Why that did not work; nil when it is on disk.
+    /// `isWriteProtected` prevents overwriting an existing file that could not be read.
     func write(_ text: DecisionText, isGuarded: Bool) -> String? {
         // Refuses if the file is there, or if that cannot be determined.
         if isGuarded, access(self.path, F_OK) == 0 || errno != ENOENT {
-            return "\(self.path): it could not be read, and is left alone; mend or remove it, and restart the node"
+            return "\(self.path): not overwriting an unreadable file; fix or remove it and restart the node"
         }
         do throws(FileBytes.Failure) {
             try FileBytes.replace(self.path, with: text.bytes(self.kind))
@@ -76,7 +75,7 @@ struct DecisionFile: Sendable {
             return Found(text: try DecisionText(bytes, self.kind), own: .read)
         } catch {
             switch error {
-            case .later: return Found(own: .unreadable("only a later release understands it"))
+            case .later: return Found(own: .unreadable("written by a newer release"))
             case .damaged:
                 // Kept for an operator to examine, since the file will be written again.
                 let path = self.path + ".damaged"
@@ -86,7 +85,7 @@ struct DecisionFile: Sendable {
         }
     }
 
-    /// Reads other nodes' decisions in this folder without changing their files.
+    /// Reads other nodes' overrides in this directory without changing their files.
     private func readOthers() -> Found {
         var text = DecisionText()
         var names: [String] = []
@@ -94,7 +93,7 @@ struct DecisionFile: Sendable {
             guard let bytes = try? NamedFile(path: "\(self.folder)/\(name)", sizeMax: DecisionText.sizeMax).bytes,
                 let other = try? DecisionText(bytes, self.kind)
             else { continue }
-            // Of two decisions about one subject, the gossip machine chooses the more recent one.
+            // Of two overrides about one subject, the gossip machine chooses the more recent one.
             text.decisions += other.decisions
             let known = Set(text.otherLines)
             text.otherLines += other.otherLines.filter { !known.contains($0) }
@@ -103,10 +102,10 @@ struct DecisionFile: Sendable {
         return Found(text: text, own: .missing(others: names))
     }
 
-    /// The files of other nodes, the most recently written first.
+    /// Other nodes' files, newest first.
     ///
-    /// Decisions that were taken back are remembered for a limited time. A file that is older than the newest one by more than
-    /// that time may hold decisions that were taken back later and then forgotten, so it is left out.
+    /// A file older than the newest by more than the tombstone retention is skipped, since it could resurrect cleared
+    /// overrides.
     private func others() -> [String] {
         var files: [(name: String, written: Int)] = []
         for name in FileBytes.names(in: self.folder) {

@@ -3,37 +3,35 @@ import Logging
 import NIOCore
 import NIOPosix
 
-/// Separate threads for decisions, so that a disk that hangs blocks nothing else, and other work does not delay decisions.
+/// Dedicated threads for override files, so that a hung disk blocks nothing else and other work does not delay saving.
 private let keeperThreads = {
     let threads = NIOThreadPool(numberOfThreads: 4)
     threads.start()
     return threads
 }()
 
-/// Saves operators' decisions to files, so that they outlive a restart of the node and of the whole cluster.
+/// Saves backend overrides to disk, so that they survive a restart of the node or of the whole cluster.
 ///
-/// Changes that come while files are being written are written together afterwards.
-///
-/// Confined to its event loop, except for ``find()``; the files are read and written on other threads.
+/// Changes made during a write are batched into the next one. Confined to its event loop, except for ``load()``. File
+/// I/O runs on other threads.
 final class DecisionKeeper: @unchecked Sendable {
-    /// Whose decisions a node takes over when it finds no file of its own: a new container has a new name and the old volume.
+    /// Whose overrides a node adopts if it has no file, as when a new container gets a new name but the old volume.
     enum Heritage: Sendable {
-        /// No other node's.
         case nobody
-        /// Those of former nodes; none while another node uses the folder.
+        /// Adopts former nodes' overrides, unless another node is using the directory.
         case formerNodes
-        /// Those of all nodes, since decisions apply to a whole cluster.
+        /// Adopts any node's overrides, since they apply to the whole cluster.
         case cluster
     }
 
-    /// How long an operator, and the end of the node, wait for the disk.
+    /// How long admin commands and shutdown wait for the disk.
     static let patience = TimeAmount.seconds(2)
-    /// The factor by which a start waits longer, since a node should not run without its former decisions.
+    /// Multiplies the timeout at startup, since a node should not run without its saved overrides.
     private static let startFactor: Int64 = 5
 
     private struct Entry {
         let file: DecisionFile
-        /// The decisions in the file, as far as is known.
+        /// The overrides in the file, as far as is known.
         var saved: [Decision] = []
         /// Lines of the file that only a later release understands.
         var otherLines: [[UInt8]] = []
@@ -43,34 +41,36 @@ final class DecisionKeeper: @unchecked Sendable {
         var trouble: String?
     }
 
-    /// A caller that waits until decisions are on disk.
+    /// A caller that waits until overrides are on disk.
     private struct Waiter {
         var kind: Decision.Kind
-        /// The value of ``DecisionKeeper/given`` when it began to wait.
+        /// The save generation at which the caller started waiting.
         var given: Int
-        /// Completed with nil, or with the reason why they are not on disk.
+        /// Completed with nil on success, or with an error message.
         var promise: EventLoopPromise<String?>
     }
 
     let eventLoop: any EventLoop
-    /// The number of attempts to write that have ended.
+    /// The number of completed write attempts.
     private(set) var writes = 0
-    /// Empty when nothing is kept.
+    /// Empty if persistence is disabled.
     private var entries: [Entry]
     private let use: FolderUse?
     private let heritage: Heritage
-    /// The pause before a failed write is repeated.
+    /// The delay before retrying a failed write.
     private let retryPause: TimeAmount
     private let patience: TimeAmount
     private var next: [Decision]?
     private var isRetryDue = false
     private var isWriting = false
-    /// The number of calls of ``keep(_:failed:)`` so far.
+    /// The number of calls to ``save(_:failed:)`` so far.
     private var given = 0
     private var waiters: [Int: Waiter] = [:]
     private var waitersEver = 0
 
-    /// Saves the decisions of a node of this name in a folder; nil to save none.
+    /// Creates a persister for the named node.
+    ///
+    /// A nil directory disables persistence.
     init(
         in folder: String?,
         nodeName: String,
@@ -90,16 +90,15 @@ final class DecisionKeeper: @unchecked Sendable {
         self.patience = patience
     }
 
-    /// Reads what was saved, and marks the folder as used; a disk that does not answer for a while counts as one that cannot be
-    /// read.
+    /// Locks the directory and reads each file.
     ///
-    /// - Returns: What each file has.
+    /// On timeout, the files count as unreadable.
     func find() async throws -> [DecisionFile.Found] {
         guard let use = self.use else { return [] }
         let (files, heritage) = (self.entries.map(\.file), self.heritage)
         let promise = self.eventLoop.makePromise(of: [DecisionFile.Found].self)
         let alarm = self.eventLoop.scheduleTask(in: self.patience * Self.startFactor) {
-            promise.succeed(files.map { _ in .init(own: .unreadable("the disk does not answer")) })
+            promise.succeed(files.map { _ in .init(own: .unreadable("disk I/O timed out")) })
         }
         keeperThreads.runIfActive(eventLoop: self.eventLoop) {
             let isShared = use.begin()
@@ -111,9 +110,9 @@ final class DecisionKeeper: @unchecked Sendable {
         return try await promise.futureResult.get()
     }
 
-    /// Notes what ``find()`` has read, before anything is saved; logs problems with the files.
+    /// Applies the result of ``load()``, logs file problems and returns the overrides.
     ///
-    /// - Returns: The decisions.
+    /// Must precede any save.
     func restore(_ found: [DecisionFile.Found], log: Logger) -> [Decision] {
         for (index, found) in found.enumerated() {
             self.entries[index].otherLines = found.text.otherLines
@@ -124,11 +123,9 @@ final class DecisionKeeper: @unchecked Sendable {
         return found.flatMap(\.text.decisions)
     }
 
-    /// Saves these decisions in place of all former ones.
+    /// Replaces all saved overrides.
     ///
-    /// - Parameters:
-    ///   - decisions: All of them.
-    ///   - failed: Called with the reason when some could not be written.
+    /// Calls `failed` with the reason if a write fails.
     func keep(_ decisions: [Decision], failed: @escaping (String) -> Void) {
         guard !self.entries.isEmpty else { return }
         self.given += 1
@@ -136,10 +133,10 @@ final class DecisionKeeper: @unchecked Sendable {
         self.write(failed)
     }
 
-    /// Completes with nil when all decisions of a kind are on disk, or with the reason when they are not, also after a timeout.
+    /// Completes with nil once all overrides of a kind are on disk, or with an error message on failure or timeout.
     func whenKept(_ kind: Decision.Kind) -> EventLoopFuture<String?> {
         guard let entry = self.entries.first(where: { $0.file.kind == kind }) else {
-            return self.eventLoop.makeSucceededFuture("there is no folder for them")
+            return self.eventLoop.makeSucceededFuture("no state directory")
         }
         guard self.isWriting else { return self.eventLoop.makeSucceededFuture(entry.trouble) }
         let promise = self.eventLoop.makePromise(of: String?.self)
@@ -148,19 +145,19 @@ final class DecisionKeeper: @unchecked Sendable {
         self.waiters[number] = Waiter(kind: kind, given: self.given, promise: promise)
         let alarm = self.eventLoop.scheduleTask(in: self.patience) {
             guard let waiter = self.waiters.removeValue(forKey: number) else { return }
-            waiter.promise.succeed("\(entry.file.path): the disk does not answer")
+            waiter.promise.succeed("\(entry.file.path): disk I/O timed out")
         }
         promise.futureResult.whenComplete { _ in alarm.cancel() }
         return promise.futureResult
     }
 
-    /// Completes when everything is written, or that has failed or taken too long; then releases the folder for other nodes.
+    /// Completes when everything is written, or that has failed or taken too long; then releases the directory for other nodes.
     func close() -> EventLoopFuture<Void> {
         let kept = Decision.Kind.allCases.map { self.whenKept($0) }
         return EventLoopFuture.andAllComplete(kept, on: self.eventLoop).map { self.use?.end() }
     }
 
-    /// Writes the files whose decisions have changed.
+    /// Writes the files whose overrides have changed.
     private func write(_ failed: @escaping (String) -> Void) {
         guard !self.isWriting, let decisions = self.next else { return }
         self.next = nil
@@ -191,7 +188,7 @@ final class DecisionKeeper: @unchecked Sendable {
         }
     }
 
-    /// Answers the callers whose decisions are on disk, and all of them when nothing is being written any more.
+    /// Completes the waiters whose overrides are on disk, or all waiters if no write is in progress.
     private func endWaiting(written: Int) {
         for (number, waiter) in self.waiters {
             let trouble = self.entries.first { $0.file.kind == waiter.kind }?.trouble
@@ -202,7 +199,7 @@ final class DecisionKeeper: @unchecked Sendable {
     }
 
     /// Reports a failed write and repeats it later, when the disk may have room again: otherwise a restart would bring back old
-    /// decisions.
+    /// overrides.
     private func notKept(_ decisions: [Decision], _ reasons: [String], _ failed: @escaping (String) -> Void) {
         for reason in reasons { failed(reason) }
         guard self.next == nil else { return self.write(failed) }
@@ -223,23 +220,23 @@ extension DecisionFile.Found {
         case .read, .missing(others: []): break
         case .missing(let others):
             log.notice(
-                "this node kept no decisions under its name; it takes over those that others left in its folder",
+                "no saved overrides for this node; adopting those of other nodes in the state directory",
                 metadata: ["files": "\(others.joined(separator: ", "))", "decisions": "\(self.text.decisions.count)"]
             )
         case .damaged(let path):
             log.error(
-                "kept decisions are damaged and were moved aside; what other members know will come back",
+                "overrides file is corrupt and was moved aside; overrides known to other members will be restored",
                 metadata: ["file": "\(path)"]
             )
         case .unreadable(let reason):
             log.error(
-                "kept decisions cannot be read; the file is left alone, and no decision outlives this node until it is mended",
+                "cannot read the overrides file; it is left untouched, and overrides are not saved until it is fixed",
                 metadata: ["file": "\(path)", "reason": "\(reason)"]
             )
         }
         guard !self.text.otherLines.isEmpty else { return }
         log.notice(
-            "a later release has decided what this one does not understand; that is kept, and not in force",
+            "overrides file has entries from a newer release; they are preserved but not applied",
             metadata: ["file": "\(path)", "lines": "\(self.text.otherLines.count)"]
         )
     }

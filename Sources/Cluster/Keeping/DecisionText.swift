@@ -1,24 +1,23 @@
 import Base
 import Gossip
 
-/// The contents of a file with decisions: a heading, one line for each decision, and a last line with a checksum.
+/// The contents of an override file: a heading, one line per override and a checksum line.
 ///
-/// The fields of a line are: what is decided, the value (`-` when the decision was taken back), the time, the expiry (`-` for
-/// none), the name of the node it was made on, the pool and the backend. They are separated by spaces; names are percent-encoded:
+/// Each line has the operation, value (`-` if cleared), time, expiry (`-` for none), origin node, pool and backend.
+/// Fields are separated by spaces, and names are percent-encoded:
 ///
 ///     apus overrides 1
 ///     drain 1 1764057600000.0 - lb-1 api 10.0.1.10:8000
 ///     end 1 9ae16a3b2f90404f
 struct DecisionText: Equatable, Sendable {
-    /// Bytes of a file, at most: more decisions than any cluster keeps.
+    /// The maximum file size in bytes, more than any cluster needs.
     static let sizeMax = 32 << 20
     private static let dash = "-"
 
-    /// Why a text cannot be used.
     enum Fault: Error, Equatable {
-        /// It is damaged: its checksum does not match.
+        /// The checksum does not match.
         case damaged
-        /// It is undamaged, but in a format that only a later release knows.
+        /// The file is intact but uses a newer release's format.
         case later
     }
 
@@ -31,7 +30,7 @@ struct DecisionText: Equatable, Sendable {
         self.otherLines = otherLines
     }
 
-    /// Reads a file with decisions of this kind.
+    /// Reads a file with overrides of this kind.
     init(_ bytes: [UInt8], _ kind: Decision.Kind) throws(Fault) {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         // The last line ends with a line feed too, so the last element is empty.
@@ -49,7 +48,9 @@ struct DecisionText: Equatable, Sendable {
         }
     }
 
-    /// The file, all of whose decisions are of this kind.
+    /// Serializes the file.
+    ///
+    /// All overrides must be of the given kind.
     func bytes(_ kind: Decision.Kind) -> [UInt8] {
         var text = Array("\(Self.heading(kind))\n".utf8)
         for decision in self.decisions {
@@ -104,6 +105,6 @@ struct DecisionText: Equatable, Sendable {
 }
 
 extension Decision.Kind {
-    /// The words for ``Decision/Code/choice``, in the order of its numbers.
+    /// The keyword for each ``BackendOverride/WireValue/tag``.
     fileprivate var choices: [String] { self == .override ? ["weight", "drain"] : ["add", "remove"] }
 }

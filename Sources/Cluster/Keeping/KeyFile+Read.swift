@@ -3,11 +3,7 @@ import Glibc
 package import Gossip
 
 extension KeyFile {
-    /// Reads a key file; blocks.
-    ///
-    /// - Parameter path: Where it is.
-    /// - Returns: Its keys.
-    /// - Throws: Everything that is wrong with it.
+    /// Reads and parses a key file, using blocking I/O.
     package static func read(at path: String) throws(KeyFileError) -> KeyRing {
         let bytes: [UInt8]
         do throws(FileFailure) {
@@ -18,15 +14,10 @@ extension KeyFile {
         return try self.read(bytes, file: path)
     }
 
-    /// Reads a key file, after creating one with a new key if there is none; blocks.
+    /// Reads a key file, first creating it with a new key if it is missing.
     ///
-    /// If several processes try that at the same time, all use the file of the first.
-    ///
-    /// - Parameters:
-    ///   - path: Where it is.
-    ///   - generator: Where a new key comes from; must be fit for secrets.
-    /// - Returns: Its keys.
-    /// - Throws: Everything that is wrong with it, or why it cannot be made.
+    /// This call blocks. If several processes race, all use the first one's file. `generator` must be cryptographically
+    /// secure.
     package static func readOrMake(
         at path: String,
         using generator: inout some RandomNumberGenerator

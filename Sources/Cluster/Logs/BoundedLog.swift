@@ -1,13 +1,15 @@
 import Gossip
 import Logging
 
-/// A rate-limited log: writes each kind of message when it first occurs, and how often it occurred when it is over.
+/// A deduplicating log that writes each kind of message when it first occurs, and its count when it stops.
 ///
-/// So a lasting fault causes no more than two lines, and a flood of packets cannot fill the disk.
+/// An ongoing error thus produces two lines, and a packet flood cannot fill the disk.
 struct BoundedLog {
-    /// A kind that has not occurred for this long is over: most lasting faults occur every few seconds, failed look-ups every 30.
+    /// An error counts as resolved after this long.
+    ///
+    /// Most ongoing errors recur every few seconds, and failed lookups every 30.
     static let quietTime = Duration.seconds(60)
-    /// A lasting fault is logged again after this time.
+    /// An ongoing error is logged again after this time.
     static let reminderTime = Duration.seconds(3_600)
     /// The number of packet sources that are logged separately; all others share lines.
     static let sourcesMax = 16
@@ -23,7 +25,7 @@ struct BoundedLog {
         case lookup
         /// The socket's address cannot reach any seed.
         case reach
-        /// Decisions could not be saved.
+        /// Overrides could not be saved.
         case keeping
         /// The node starts again with a later epoch, or cannot.
         case rebirth
@@ -41,7 +43,6 @@ struct BoundedLog {
     private let logger: Logger
     private var lines: [Kind: Line] = [:]
 
-    /// A log without messages so far.
     init(_ logger: Logger) {
         self.logger = logger
     }
@@ -66,23 +67,23 @@ struct BoundedLog {
         self.lines[kind] = Line(loggedAt: now, happenedAt: now, message: message, metadata: metadata)
     }
 
-    /// Logs that decisions could not be written, for this reason.
+    /// Logs that overrides could not be written, for this reason.
     mutating func sayNotKept(_ reason: String, now: Duration) {
         self.say(
             .keeping,
             .error,
-            "operators' decisions are not kept: a restart will forget the latest",
+            "cannot save overrides: recent changes will be lost on restart",
             ["reason": "\(reason)"],
             now: now
         )
     }
 
-    /// Logs which kinds are over, and how often they occurred without being logged.
+    /// Logs the errors that have stopped, with their suppressed counts.
     mutating func flush(now: Duration) {
         for (kind, line) in self.lines where now - line.happenedAt >= Self.quietTime {
             self.lines[kind] = nil
             guard line.suppressed > 0 else { continue }
-            self.logger.notice("no more: \(line.message)", metadata: Self.add(line.suppressed, to: line.metadata))
+            self.logger.notice("resolved: \(line.message)", metadata: Self.add(line.suppressed, to: line.metadata))
         }
     }
 

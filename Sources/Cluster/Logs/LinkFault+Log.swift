@@ -2,26 +2,25 @@ import Gossip
 import Logging
 
 extension LinkFault {
-    /// An explanation of the fault's likely cause, for operators.
+    /// The log message with the failure's likely cause.
     ///
-    /// - Parameter isEverywhere: Whether all members are affected, not only one.
-    /// - Returns: The line for the log.
+    /// `isEverywhere` is true if all members are affected.
     func explanation(isEverywhere: Bool) -> Logger.Message {
         switch self {
         case .streams where isEverywhere:
             """
-            this node cannot connect to any member over TCP, though UDP passes, so transfers and decisions are missed: a firewall \
-            of this host or before it blocks TCP to the members' port
+            this node cannot connect to any member over TCP, though UDP works, so state transfers and overrides \
+            are missed: a firewall on or in front of this host blocks TCP to the cluster port
             """
         case .streams:
             """
-            this node cannot connect to a member over TCP, though UDP passes, so transfers and decisions are missed: open the port \
-            for TCP at the member, and here for connections to it
+            this node cannot connect to a member over TCP, though UDP works, so state transfers and overrides \
+            are missed: allow TCP to the cluster port, inbound at the member and outbound here
             """
         case .fullPackets:
             """
-            \(isEverywhere ? "no member gets" : "a member does not get") this node's full packets, though small ones pass: the MTU \
-            of a link between them is too small; make it 1,280 bytes or more, or set the MTU of the hosts' interfaces to the same
+            full-size packets to \(isEverywhere ? "all members" : "a member") are lost, though small ones arrive: \
+            raise the path MTU to at least 1,280 bytes, or lower the MTU of the hosts' interfaces to match it
             """
         case .otherVersion:
             """
@@ -31,11 +30,11 @@ extension LinkFault {
         }
     }
 
-    /// The message that the fault has ended.
+    /// The log message for recovery from the failure.
     var end: Logger.Message {
         switch self {
         case .streams: "this node can connect to the members over TCP again"
-        case .fullPackets: "the members get this node's full packets again"
+        case .fullPackets: "full-size packets reach all members again"
         case .otherVersion: "this node can send to all members again"
         }
     }

@@ -1,69 +1,70 @@
 package import Gossip
 
-/// The cluster as one node sees it at one moment, with what an operator wants to know besides the view.
+/// A snapshot of the cluster for operators: this node's view plus diagnostics.
 package struct ClusterReport: Sendable {
     package struct Member: Sendable {
         package var identity: MemberIdentity
         package var state: MemberState
-        /// The address that it advertises for gossip: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
+        /// The advertised gossip address: `10.0.0.5:7946` or `[2001:db8::5]:7946`.
         package var address: String
         package var facts: NodeFacts
         package var isTCPOnly: Bool
-        /// Its protocol number (``GossipProtocol``); nil until it has stated one itself.
+        /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
-        /// Time since its last message to this node; nil when there was none, zero for the node itself.
+        /// The time since the member's last message.
+        ///
+        /// Nil if there was none, and zero for this node.
         package var lastHeardAge: Duration?
-        /// Time since it was found dead or left; nil while it lives.
+        /// The time since the member died or left, or nil while it is live.
         package var goneAge: Duration?
-        /// Exchanges it is serving, by its last load report.
+        /// The member's in-flight exchanges, from its last load report.
         package var inFlight: Int
-        /// Client connections open at it that came from shared sockets, by its last load report.
+        /// The member's open client connections from shared sockets, from its last load report.
         package var connections: Int
-        /// One more than the client connections it has accepted from shared sockets since it began, modulo 2^32 without 0, by its
-        /// last load report; 0 when it accepts from none.
+        /// The member's last reported ``LoadReport/accepted``.
         package var accepted: Int
-        /// New work that comes to it, in balancing decisions a second over all pools, by its last load report.
+        /// The member's backend selections per second over all pools, from its last load report.
         package var requestsPerSecond: Double
-        /// Whether it is the node that was asked.
+        /// Whether this member is the reporting node.
         package var isOwn: Bool
     }
 
-    /// A member to join that does not take part, or a member to which not all traffic passes.
+    /// A problem with a seed that has not joined, or with a member whose traffic is partly blocked.
     package struct Trouble: Sendable, Equatable {
-        /// The word for a seed whose name has no address.
+        /// The kind for a seed whose name does not resolve.
         static let unknownName = "unknown_name"
-        /// All words for what keeps a seed from taking part.
+        /// All kinds of seed problem.
         package static let ofSeeds = SeedContacts.Trouble.allCases.map(\.name) + [Self.unknownName]
-        /// All words for what does not pass to a member.
+        /// All kinds of member connectivity problem.
         package static let ofMembers = MemberFault.allCases.map(\.rawValue)
 
-        /// A seed as the configuration has it, `HOST:PORT`; or a member's name.
+        /// The seed as configured (`HOST:PORT`), or the member's name.
         package var name: String
         package var kind: String
-        /// What is wrong, and what to do.
+        /// The problem and its remedy.
         package var text: String
     }
 
     package var clusterName: String
-    /// The short hash of the key that seals; nil without one.
+    /// The ID of the sealing key, or nil in insecure mode.
     package var keyID: String?
     /// Whether packets are not sealed.
     package var isInsecure: Bool { self.keyID == nil }
     /// Whether the node has joined the cluster.
     package var isJoined: Bool
-    /// Whether no other member is known to live, though the configuration names some.
+    /// Whether there is no other live member, though seeds are configured.
     package var isAlone: Bool
-    /// Whether it is alone although the configuration names members on other hosts, or names that cannot be looked up.
+    /// Whether the node is alone despite having seeds on other hosts or seeds that do not resolve.
     package var isCutOff: Bool
-    /// Members to join that have not taken part for a while.
+    /// The seeds that have been failing for a while.
     package var missingSeeds: [Trouble]
-    /// Living members to which not all traffic of this node passes.
+    /// The live members to which some traffic is blocked.
     package var blockedMembers: [Trouble]
-    /// The lowest protocol number of the node and all living members; see ``GossipProtocol``.
+    /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
     /// All members that are remembered, this node included, by name; empty before the service runs.
     package var members: [Member]
-    /// Decisions in force, by subject.
+    /// Active overrides, by subject.
     package var decisions: [Decision]
     /// Received and sent traffic since the start; always the same entries, in the same order.
     package var traffic: [TrafficCount]

@@ -1,6 +1,6 @@
 import Gossip
 
-/// What does not pass between this node and a living member, for operators.
+/// A connectivity problem between this node and a live member, as reported to operators.
 enum MemberFault: String, CaseIterable {
     case parted
     case udpBlocked = "udp_blocked"
@@ -8,7 +8,7 @@ enum MemberFault: String, CaseIterable {
     case smallMTU = "small_mtu"
     case otherVersion = "other_ip_version"
 
-    /// The worst fault on the way to a member; nil when all traffic passes.
+    /// The member's most severe connectivity problem, or nil if there is none.
     init?(of member: ClusterView.Member) {
         if member.isParted {
             self = .parted
@@ -24,23 +24,23 @@ enum MemberFault: String, CaseIterable {
         }
     }
 
-    /// What is wrong with the member at this address, and what to do.
+    /// The problem and its remedy for the member at this address.
     func text(of address: PeerAddress) -> String {
         switch self {
         case .parted:
-            "cannot be reached from here, though others reach it: open \(address.text) for UDP and TCP between the two, both ways"
-        case .udpBlocked: "cannot be reached over UDP, though TCP passes: open \(address.text) for UDP"
-        case .tcpBlocked: "cannot be reached over TCP, though UDP passes: open \(address.text) for TCP"
-        case .smallMTU: "does not get full packets: let the link to \(address.text) carry 1,280 bytes"
+            "is reachable from other members but not from here: open \(address.text) for UDP and TCP, both ways"
+        case .udpBlocked: "cannot be reached over UDP, though TCP works: open \(address.text) for UDP"
+        case .tcpBlocked: "cannot be reached over TCP, though UDP works: open \(address.text) for TCP"
+        case .smallMTU: "does not receive full-size packets: raise the path MTU to \(address.text) to 1,280 bytes"
         case .otherVersion: "has only addresses of the other IP version: set cluster.address to [::]:\(address.port)"
         }
     }
 
-    /// The living members that not all traffic of a view's node reaches.
+    /// The connectivity problems of all live members in a view.
     static func troubles(in view: ClusterView) -> [ClusterReport.Trouble] {
         let own = view.members.first { $0.identity == view.own }
         let others = view.living.filter { $0.identity != view.own }
-        // A firewall of this host keeps out the answers of all others.
+        // If UDP fails for every member, this host's firewall is dropping their replies.
         let isOwnPort = others.count > 1 && others.allSatisfy(\.isTCPOnly)
         return others.compactMap { member in
             guard let fault = Self(of: member) else { return nil }

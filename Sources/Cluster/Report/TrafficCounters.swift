@@ -8,9 +8,7 @@ package struct TrafficCount: Sendable, Equatable {
     }
 
     package enum Transport: String, Sendable, CaseIterable {
-        /// As a datagram.
         case udp
-        /// As a frame on a connection.
         case tcp
     }
 
@@ -19,7 +17,9 @@ package struct TrafficCount: Sendable, Equatable {
     /// The outcome: `taken`, `sent`, `failed`, `timeout`, `refused`, or the name of a ``PacketFault``.
     package var outcome: String
     package var packets: UInt64
-    /// Their bytes, without the headers of lower layers; for a frame that was not read completely, only the bytes read.
+    /// The byte count, excluding lower-layer headers.
+    ///
+    /// An incomplete frame counts only the bytes read.
     package var bytes: UInt64
 }
 
@@ -27,13 +27,12 @@ package struct TrafficCount: Sendable, Equatable {
 struct TrafficCounters {
     /// The outcome of a packet, frame or connection.
     enum Outcome: Hashable {
-        /// It was received and accepted.
         case taken
         case dropped(PacketFault)
         /// An incoming connection was refused because there were too many.
         case refused
         case sent
-        /// It could not be sent, or the connection broke.
+        /// The send failed or the connection broke.
         case failed
         /// The connection took too long.
         case timeout

@@ -4,18 +4,18 @@ import NIOCore
 
 /// A request for another member's certificates.
 struct CertificateOffer {
-    /// The key pair that the answer is encrypted for.
+    /// The key pair that the response is encrypted for.
     let seal: EphemeralSeal.Offer
-    /// Completed with the answer; nil without one.
+    /// Completed with the response; nil without one.
     let promise: EventLoopPromise<[UInt8]?>
 }
 
 /// Transfers certificates and their private keys between members.
 ///
-/// They are encrypted once more for the requesting member alone, within a sealed transfer. So somebody who records the traffic
-/// cannot read them even after getting the cluster's key later.
+/// Inside the sealed transfer they are encrypted again for the requester alone. Recorded traffic thus stays unreadable
+/// even if the cluster key leaks later.
 extension ClusterRunner {
-    /// The timeout for an answer; needed because a gossip machine that is replaced meanwhile forgets the request.
+    /// The timeout for a response; needed because a gossip machine that is replaced meanwhile forgets the request.
     private static let certificatePatience = TimeAmount.seconds(8)
 
     /// Whether private keys may be sent: not in an insecure cluster, where anybody can ask for them.
@@ -28,9 +28,9 @@ extension ClusterRunner {
         self.feed(.certificates(digest: digest))
     }
 
-    /// Asks a member for its certificates.
+    /// Requests a member's certificates.
     ///
-    /// - Returns: Its answer; nil without one, and while another request to it is in progress.
+    /// Yields nil without a response, or if another request to it is in progress.
     func askForCertificates(of name: String, _ question: [UInt8]) -> EventLoopFuture<[UInt8]?> {
         guard self.isPrivate, self.life == .running, self.certificateOffers[name] == nil,
             let seal = EphemeralSeal.Offer(secret: Self.randomBytes())
@@ -43,13 +43,12 @@ extension ClusterRunner {
         return promise.futureResult
     }
 
-    /// A request has ended, with an answer or without.
     func gotCertificates(_ answer: [UInt8]?, of name: String) {
         guard let offer = self.certificateOffers.removeValue(forKey: name) else { return }
         offer.promise.succeed(answer.flatMap { offer.seal.open($0) })
     }
 
-    /// Answers another member's request for certificates.
+    /// Responds to another member's request for certificates.
     func answerForCertificates(_ question: [UInt8], of name: String) -> [UInt8]? {
         guard self.isPrivate, question.count >= EphemeralSeal.keySize,
             let answer = self.hooks.certificates(Array(question.dropFirst(EphemeralSeal.keySize)), name)

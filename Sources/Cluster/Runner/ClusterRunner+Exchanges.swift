@@ -2,7 +2,7 @@ import Gossip
 import Logging
 import NIOCore
 
-/// Exchanges over TCP: requests to other members, and answers to theirs.
+/// Exchanges over TCP: requests to other members, and responses to theirs.
 extension ClusterRunner {
     /// Sends a request to another member, and reports the result to the gossip machine.
     func exchange(_ id: UInt64, with address: PeerAddress, _ payload: [UInt8]) {
@@ -32,7 +32,7 @@ extension ClusterRunner {
     ) {
         let answer = self.answer(of: end, to: mark, from: address, requestSize: requestSize)
         switch end {
-        // Why an answer was dropped has been noted.
+        // The drop reason has already been recorded.
         case .answered, .dropped: if answer != nil { self.noteContact(nil, at: address) }
         case .unanswered: self.noteContact(.unanswered, at: address)
         case .timeout(isConnected: true): self.noteContact(.silent, at: address)
@@ -41,7 +41,9 @@ extension ClusterRunner {
         self.feed(.exchangeEnded(id: id, answer: answer?.payload, sender: answer?.sender))
     }
 
-    /// Opens the answer that an exchange brought, and counts the traffic; nil when there is no valid answer.
+    /// Decrypts an exchange's response and counts the traffic.
+    ///
+    /// Returns nil if there is no valid response.
     func answer(
         of end: OutboundExchange.End,
         to mark: SealMark,
@@ -75,17 +77,17 @@ extension ClusterRunner {
         return answer
     }
 
-    /// Logs the likely reason when a member accepts this node's requests but answers none: it cannot open them.
+    /// Warns that a member accepts requests but never responds, probably because it cannot decrypt them.
     ///
-    /// Logged once until a member answers, and not for the first request, since the other node may just be starting.
+    /// Logged once until a member responds, and not for the first request, since the other node may still be starting.
     private func wasUnanswered(by address: PeerAddress) {
         guard !self.isJoined || self.isAlone else { return }
         self.unanswered[address, default: 0] += 1
         guard self.unanswered[address] == 2, self.unanswered.values.count(where: { $0 >= 2 }) == 1 else { return }
         self.logger.warning(
             """
-            a member takes this node's requests and does not answer: this node has another key (cluster.key_file), or is of \
-            another cluster (cluster.name)
+            a member closes connections without responding: this node has a different key (cluster.key_file) or \
+            cluster name (cluster.name)
             """,
             metadata: [
                 "address": "\(address.text)", "key_id": "\(self.sealer.keyID?.description ?? "none")",
@@ -97,9 +99,9 @@ extension ClusterRunner {
     /// Longer than the usual timeout of the requesting member, so that it is the one to close the connection.
     var serverTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
 
-    /// Creates the server that answers other members' requests; all of it runs on the event loop, so nothing may block.
+    /// Creates the server that handles other members' requests; all of it runs on the event loop, so nothing may block.
     ///
-    /// A connection may outlive the runner for a moment; it is then closed without an answer.
+    /// A connection may outlive the runner for a moment; it is then closed without a response.
     func makeServer() -> StreamServer {
         StreamServer(
             owner: StreamServer.Owner(
@@ -153,7 +155,7 @@ extension ClusterRunner {
         self.log.say(
             .connection(outcome),
             .warning,
-            "a connection ended without a request",
+            "cluster connection closed without a complete request",
             ["outcome": "\(outcome.name)", "source": "\(source?.text ?? "unknown")"],
             now: self.now
         )

@@ -1,14 +1,14 @@
 import Gossip
 import NIOCore
 
-/// The reply of a member's program to a question of another member's program.
+/// One member's reply to a ``PeerQuery``.
 package struct InquiryReply: Sendable, Equatable {
     package enum Outcome: Sendable, Equatable {
-        /// An answer, whose bytes only the programs interpret.
+        /// The opaque response body.
         case answered([UInt8])
-        /// No answer in time.
+        /// The member did not respond in time.
         case silent
-        /// The member runs a release that does not support such questions.
+        /// The member's release does not support peer queries.
         case older
     }
 
@@ -16,11 +16,10 @@ package struct InquiryReply: Sendable, Equatable {
     package var outcome: Outcome
 }
 
-/// Questions of the members' programs.
+/// Application-level queries between members.
 extension ClusterRunner {
-    /// The most members asked at a time.
     private static let inquiriesMax = 64
-    /// The timeout for an answer: short, since people wait for it, and long enough for a member that works.
+    /// The response timeout, short enough for interactive use and long enough for a healthy member.
     private static let inquiryPatience = TimeAmount.milliseconds(800)
 
     func makeInquirer() -> StreamClient {
@@ -32,11 +31,9 @@ extension ClusterRunner {
         )
     }
 
-    /// Asks the programs of other living members.
+    /// Queries the named live members, or all if `names` is nil, and returns their replies sorted by name.
     ///
-    /// `names`: The members to ask; nil for all. `isPatient`: Whether to wait as long as members keep a connection open.
-    ///
-    /// - Returns: The replies, sorted by the members' names.
+    /// `waitsLonger` extends the timeout to as long as members keep a connection open.
     func inquire(_ question: [UInt8], of names: Set<String>?, isPatient: Bool = false) -> EventLoopFuture<
         [InquiryReply]
     > {
@@ -48,7 +45,7 @@ extension ClusterRunner {
         let timeout = isPatient ? self.serverTimeout : Self.inquiryPatience
         var replies: [EventLoopFuture<InquiryReply>] = []
         for (place, member) in members.enumerated() {
-            // With more members than may be asked at a time, each further one waits for an earlier one.
+            // Beyond the concurrency limit, each query waits for an earlier one.
             let before = place < Self.inquiriesMax ? nil : replies[place - Self.inquiriesMax]
             let outcome =
                 before.map { $0.flatMap { _ in self.ask(member, payload, timeout) } }
@@ -86,7 +83,7 @@ extension ClusterRunner {
         return promise.futureResult
     }
 
-    /// Answers a question of another member's program.
+    /// Responds to another member's ``PeerQuery``.
     func answer(_ question: [UInt8], of mark: SealMark) -> [UInt8]? {
         guard let answer = self.hooks.onInquiry(question) else { return nil }
         return Inquiry.payload(answering: answer, settings: self.settings.gossip)
@@ -96,12 +93,10 @@ extension ClusterRunner {
 
 /// Resolves names of backends through other members.
 extension ClusterRunner {
-    /// The timeout for an answer; needed because a gossip machine that is replaced meanwhile forgets the question.
+    /// The timeout for a response; needed because a gossip machine that is replaced meanwhile forgets the request.
     private static let namePatience = TimeAmount.seconds(5)
 
-    /// Asks other members what a name resolves to.
-    ///
-    /// - Returns: The most recent list that any of them has; nil when none of those asked has one.
+    /// Resolves a name through other members and returns the freshest result, if any.
     func find(_ question: NameList.Question) -> EventLoopFuture<NameList?> {
         guard self.life == .running else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: NameList?.self)
@@ -114,7 +109,7 @@ extension ClusterRunner {
         return promise.futureResult
     }
 
-    /// Passes the answer to all callers that asked for a name.
+    /// Passes the response to all callers that asked for a name.
     func found(_ list: NameList?, for question: NameList.Question) {
         for promise in self.nameWaiters.removeValue(forKey: question) ?? [] { promise.succeed(list) }
     }

@@ -3,11 +3,11 @@ import Gossip
 import Logging
 import NIOCore
 
-/// How the runner begins and ends.
+/// Startup and shutdown.
 extension ClusterRunner {
     /// Attempts to find a port that is free for both transports.
     private static let portAttempts = 16
-    /// The pause before a broken socket is opened again.
+    /// The delay before reopening a failed socket.
     private static let reopenPause = TimeAmount.seconds(1)
     /// The least time between two restarts of the gossip machine with a later epoch.
     private static let rebirthPause = Duration.seconds(1)
@@ -44,7 +44,7 @@ extension ClusterRunner {
     func socketClosed() {
         guard self.life == .running || self.life == .left, let address = self.socket?.localAddress else { return }
         self.socket?.close()
-        self.log.say(.socket, .error, "the UDP socket broke; it is opened again", [:], now: self.now)
+        self.log.say(.socket, .error, "cluster UDP socket failed; reopening it", [:], now: self.now)
         self.eventLoop.scheduleTask(in: Self.reopenPause) {
             guard self.life == .running || self.life == .left else { return }
             guard let socket = try? GossipSocket(binding: address) else { return self.socketClosed() }
@@ -53,14 +53,11 @@ extension ClusterRunner {
         }
     }
 
-    // MARK: Beginning
+    // MARK: Startup
 
-    /// Starts to take part in the cluster.
+    /// Starts gossiping with the overrides saved before the restart.
     ///
-    /// - Parameters:
-    ///   - bound: The address bound to.
-    ///   - kept: Decisions from before the start.
-    /// - Throws: When there is no address to advertise.
+    /// Throws if there is no address to advertise.
     func start(bound: SocketAddress, kept: [Decision]) throws(ClusterError) {
         guard self.life == .idle else { return }
         guard let addresses = self.chooseAddresses(bound: bound) else { throw .nothingToAdvertise }
@@ -75,13 +72,13 @@ extension ClusterRunner {
             ]
         )
         if self.sealer.keyID == nil {
-            self.logger.warning("the cluster is insecure: whoever reaches its port can say anything")
+            self.logger.warning("the cluster is insecure: anyone who can reach its port can forge messages")
         }
         self.startMachine()
         self.startTicking()
     }
 
-    /// Starts at a node without a cluster, which is a cluster of one that nobody can reach.
+    /// Starts a standalone node as an unreachable cluster of one.
     func startAlone(kept: [Decision]) {
         guard self.life == .idle else { return }
         self.kept = kept
@@ -98,9 +95,10 @@ extension ClusterRunner {
         )
     }
 
-    /// Chooses the addresses to advertise again, unless the settings name one; announces them if they have changed.
+    /// Reselects the advertised addresses, unless one is configured, and announces any change.
     ///
-    /// Addresses that the host still has stay, unless there are stronger reasons for another one (``OwnAddresses/Grounds``).
+    /// Addresses that the host still has are kept unless another has a stronger
+    /// ``LocalGossipAddresses/SelectionReason``.
     func findAddresses() {
         guard self.life == .running, let before = self.addresses, before.grounds < .given,
             let chosen = self.chooseAddresses(bound: before.bound)
@@ -108,7 +106,7 @@ extension ClusterRunner {
         let addresses = chosen.keeping(before, hostAddresses: self.seeds.hostAddresses)
         self.addresses = addresses
         guard addresses.all != before.all else { return }
-        self.logger.notice("others reach this node elsewhere", metadata: ["advertise": "\(addresses.text)"])
+        self.logger.notice("advertised address changed", metadata: ["advertise": "\(addresses.text)"])
         self.feed(.addresses(addresses.all))
     }
 
@@ -151,7 +149,7 @@ extension ClusterRunner {
             self.log.say(
                 .rebirth,
                 .error,
-                "the cluster remembers this node's name from the far future: give it another name",
+                "the cluster has a start time in the far future for this node's name: rename the node",
                 ["name": "\(holder.name)", "epoch": "\(holder.epoch)"],
                 now: self.now
             )
@@ -162,7 +160,7 @@ extension ClusterRunner {
         self.log.say(
             .rebirth,
             .warning,
-            "the cluster remembers a later start of this node; it begins anew: is the clock right?",
+            "the cluster has a later start time for this node; rejoining with a new epoch: check the clock",
             ["epoch": "\(epoch)", "remembered": "\(holder.epoch)"],
             now: self.now
         )
@@ -195,17 +193,17 @@ extension ClusterRunner {
         self.opener.replaceKeys(ring)
         let metadata: Logger.Metadata = ["key_id": "\(ring.sealing.id)", "keys": "\(ring.keys.count)"]
         if before != ring.sealing.id {
-            self.logger.notice("sealing with another key", metadata: metadata)
+            self.logger.notice("active cluster key changed", metadata: metadata)
         } else {
-            self.logger.info("keys read", metadata: metadata)
+            self.logger.info("cluster keys reloaded", metadata: metadata)
         }
     }
 
-    // MARK: End
+    // MARK: Shutdown
 
     /// Announces that this node leaves.
     ///
-    /// - Returns: Whether there were other living members.
+    /// - Returns: Whether there were other live members.
     func leave() -> Bool {
         guard self.life == .running else { return false }
         let others = self.view?.living.contains { $0.identity.name != self.own.name } ?? false

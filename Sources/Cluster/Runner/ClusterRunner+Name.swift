@@ -1,14 +1,14 @@
 import Gossip
 import Logging
 
-/// Resolves conflicts between two living nodes with one name, as after a machine was cloned.
+/// Resolves conflicts between two live nodes with one name, as after a machine was cloned.
 ///
 /// The node that had the name first keeps it, and the newcomer takes another one in the cluster, so that both can serve.
 extension ClusterRunner {
     /// When two nodes began in the same millisecond, one takes an epoch that is later by this many milliseconds, at random.
     private static let separation: ClosedRange<UInt64> = 1...500
 
-    /// Reacts to another living node with this node's name and a later epoch, or the same one.
+    /// Reacts to another live node with this node's name and a later epoch, or the same one.
     func settleName(with holder: MemberIdentity, at address: PeerAddress) {
         guard self.life == .running, holder.epoch >= self.own.epoch else { return }
         let place: Logger.MetadataValue = "\(address.text)"
@@ -20,14 +20,14 @@ extension ClusterRunner {
         } else if holder.hasTakenName(from: self.own) {
             let name = self.freeName()
             self.logger.error(
-                "another node has this node's name: this one takes part under another; give it a name of its own",
+                "node name already in use: joining under a different name; give this node a unique name",
                 metadata: ["name": "\(self.own.name)", "taken": "\(name)", "address": place]
             )
             self.beginLife(as: MemberIdentity(name: name, epoch: self.own.epoch))
             self.hooks.onRenamed(name)
         } else {
             self.logger.error(
-                "another node has begun with this node's name: this one keeps it; give the other one another name",
+                "another node started with this node's name: keeping the name; rename the other node",
                 metadata: ["name": "\(self.own.name)", "address": place]
             )
             self.beginLife(as: holder.older(random: UInt64.random(in: .min ... .max)))

@@ -4,24 +4,24 @@ import NIOCore
 
 /// The result of a request to forget a member.
 package enum Forgetting: Sendable, Equatable {
-    /// All members were told to forget it.
+    /// The removal was broadcast to all members.
     case done
     /// No member has that name.
     case unknown
-    /// The member counts as living, so it cannot be forgotten.
+    /// The member counts as live, so it cannot be forgotten.
     case living(MemberState)
-    /// The name is that of the node that was asked.
+    /// The name is this node's own.
     case own
-    /// The node takes no part in the cluster now.
+    /// This node is not currently in the cluster.
     case unavailable
 }
 
-/// Requests of operators to the cluster, besides decisions.
+/// Operator commands other than overrides.
 extension ClusterRunner {
-    /// The timeout for the results; needed because a gossip machine that is replaced meanwhile forgets the question.
+    /// The timeout for the results; needed because a gossip machine that is replaced meanwhile forgets the request.
     private static let surveyPatience = TimeAmount.seconds(20)
 
-    /// Makes all members forget one that is dead or has left.
+    /// Removes a dead or departed member from the whole cluster.
     func forgetMember(_ name: String) -> Forgetting {
         guard self.life == .running, let members = self.view?.members,
             members.contains(where: { $0.identity == self.own })
@@ -29,14 +29,14 @@ extension ClusterRunner {
         guard name != self.own.name else { return .own }
         guard let member = members.first(where: { $0.identity.name == name }) else { return .unknown }
         guard !member.isLiving else { return .living(member.state) }
-        self.logger.notice("an operator has a member forgotten", metadata: ["member": "\(name)"])
+        self.logger.notice("member removed by operator", metadata: ["member": "\(name)"])
         self.feed(.forget(name))
         return .done
     }
 
-    /// Finds out which members reach which.
+    /// Checks connectivity between all members.
     ///
-    /// - Returns: What was found; nil when the node takes no part in the cluster.
+    /// Yields nil if this node is not in the cluster.
     func surveyPaths() -> EventLoopFuture<PathFindings?> {
         guard self.life == .running else { return self.eventLoop.makeSucceededFuture(nil) }
         let promise = self.eventLoop.makePromise(of: PathFindings?.self)

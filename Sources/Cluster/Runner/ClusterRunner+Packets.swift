@@ -4,7 +4,8 @@ import Logging
 import NIOCore
 
 extension ClusterRunner {
-    /// The least time between two answers to packets with outdated epochs: these may be replayed, to cause answers.
+    /// The minimum interval between responses to packets with stale epochs, which could be replayed to provoke
+    /// responses.
     private static let formerLifePause = Duration.milliseconds(50)
 
     func receive(_ datagram: AddressedEnvelope<ByteBuffer>) {
@@ -27,7 +28,7 @@ extension ClusterRunner {
         }
     }
 
-    /// Answers a packet with an outdated epoch, so that its sender learns of the later process with its name.
+    /// Responds to a packet with an outdated epoch, so that its sender learns of the later process with its name.
     private func answerSuperseded(_ sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int) {
         let room = min(size, self.settings.gossip.payloadMax) - (PacketSealer.packetMax - self.payloadMax)
         guard room > 0 else { return }
@@ -35,14 +36,14 @@ extension ClusterRunner {
         if sender.name == self.own.name || record?.identity == newest {
             self.feed(.packet(payload: SilentPayload.bytes(size: room), sender: sender, source: source))
         } else if record == nil, self.now >= self.nextFormerLife {
-            // The machine has forgotten the later process, and would take the earlier one for a living member.
+            // The machine has forgotten the later process, and would take the earlier one for a live member.
             self.nextFormerLife = self.now + Self.formerLifePause
             guard let payload = FormerLifePayload.bytes(newest: newest, at: source, size: room) else { return }
             self.send(payload, to: source)
         }
     }
 
-    /// Bytes of a payload that fit into a packet of this node.
+    /// This node's maximum UDP payload size.
     private var payloadMax: Int { PacketSealer.payloadMax(name: self.own.name) }
 
     func send(_ payload: [UInt8], to address: PeerAddress) {
@@ -81,7 +82,7 @@ extension ClusterRunner {
         self.log.say(
             .dropped(fault, transport, source: source?.bytes ?? []),
             .warning,
-            "dropped what came from the network: \(fault.explanation)",
+            "dropped cluster packet: \(fault.explanation)",
             [
                 "fault": "\(fault.name)", "transport": "\(transport.rawValue)",
                 "source": "\(source?.text ?? "unknown")",
@@ -95,16 +96,16 @@ extension PacketFault {
     /// The likely cause, for operators.
     fileprivate var explanation: String {
         switch self {
-        case .foreign: "it is no gossip of Apus"
-        case .otherVersion: "it is of another version of Apus"
-        case .unsealed: "it is not sealed; is a node of this cluster set to be insecure?"
-        case .unknownKey: "it is sealed with a key that this node does not have"
-        case .badSeal: "its seal is broken, or it is of another cluster"
-        case .replayed: "it came before"
-        case .own: "it is this node's own"
-        case .superseded: "its sender has begun anew since, or shares its name with a younger node"
-        case .oversized: "it is too large"
-        case .malformed: "it makes no sense"
+        case .foreign: "not an Apus gossip packet"
+        case .otherVersion: "incompatible Apus version"
+        case .unsealed: "not encrypted; check whether the sender is configured as insecure"
+        case .unknownKey: "encrypted with an unknown key"
+        case .badSeal: "authentication failed; it is corrupt or from a different cluster"
+        case .replayed: "duplicate or replayed"
+        case .own: "sent by this node"
+        case .superseded: "the sender has since restarted, or a newer node has its name"
+        case .oversized: "too large"
+        case .malformed: "malformed header"
         }
     }
 }

@@ -1,26 +1,28 @@
 import Gossip
 import Logging
 
-/// What operators are told of seeds that do not take part, and of members that not all traffic reaches.
+/// Diagnostics for missing seeds and partly unreachable members.
 extension ClusterRunner {
-    /// Notes what came of an attempt to talk with a seed, or of a packet from there; nil when the other understood it.
+    /// Records the outcome of contacting a seed, or of a packet from it.
+    ///
+    /// Nil means success.
     func noteContact(_ trouble: SeedContacts.Trouble?, at address: PeerAddress) {
         // Anybody can send from any address, and only seeds are reported.
         guard let seed = self.seeds.found.first(where: address.isSamePlace) else { return }
         self.contacts.note(trouble, at: seed, now: self.now)
     }
 
-    /// The seeds that do not take part, and why.
+    /// The seeds that have not joined, with the reasons.
     ///
-    /// A name may stand for several nodes. While one of them takes part, others may just be starting, or have gone, so only those with
-    /// another key or of another cluster are named.
+    /// A name may resolve to several nodes. While one is a member, the others may be starting or gone, so only key and
+    /// cluster mismatches are reported.
     var missingSeeds: [ClusterReport.Trouble] {
         self.seeds.all.flatMap { seed, addresses, failure -> [ClusterReport.Trouble] in
             let name = Self.name(of: seed)
             if let failure {
                 guard self.now - failure.since >= self.contacts.patience else { return [] }
                 let text =
-                    "cannot be looked up (\(failure.reason)): correct it in cluster.join, or mend the name service"
+                    "cannot be resolved (\(failure.reason)): correct it in cluster.join, or fix DNS"
                 return [.init(name: name, kind: ClusterReport.Trouble.unknownName, text: text)]
             }
             let troubles = addresses.map(self.trouble)
@@ -38,12 +40,12 @@ extension ClusterRunner {
         seed.host.contains(":") ? "[\(seed.host)]:\(seed.port)" : "\(seed.host):\(seed.port)"
     }
 
-    /// What keeps a seed's address from taking part; nil when nothing is known against it, or a member lives there.
+    /// The problem at a seed address, or nil if none is known or a live member is there.
     private func trouble(at address: PeerAddress) -> SeedContacts.Trouble? {
         let isReachable = self.addresses?.canReach(address) ?? true
         guard let trouble = isReachable ? self.contacts.trouble(at: address) : .otherVersion, !self.isLiving(address)
         else { return nil }
-        // The instances of a host name one another, and not all of them need to run.
+        // Instances on one host list each other as seeds, and not all of them need to be running.
         let isSpare = trouble == .unreachable && self.facts.instance > 0 && self.seeds.isHere(address)
         return isSpare ? nil : trouble
     }
@@ -52,20 +54,20 @@ extension ClusterRunner {
         self.view?.living.contains { ([$0.address] + $0.otherAddresses).contains(where: address.isSamePlace) } ?? false
     }
 
-    /// The living members that not all of this node's traffic reaches.
+    /// The live members to which some traffic is blocked.
     var blockedMembers: [ClusterReport.Trouble] {
         self.view.map(MemberFault.troubles) ?? []
     }
 
-    /// Logs which seeds do not take part, where that has changed.
+    /// Logs changes in the set of missing seeds.
     func tellSeeds() {
-        // What was wrong before a seed took part is no reason why it does not do so later.
+        // A problem from before a seed joined must not be blamed for a later outage.
         self.contacts.forget(where: self.isLiving)
         let missing = self.missingSeeds
         guard missing != self.toldSeeds else { return }
         for seed in missing where !self.toldSeeds.contains(seed) {
             self.logger.warning(
-                "a member to join does not take part: it \(seed.text)",
+                "cannot join seed: it \(seed.text)",
                 metadata: ["seed": "\(seed.name)"]
             )
         }
@@ -73,7 +75,7 @@ extension ClusterRunner {
             let name = Self.name(of: seed)
             guard self.toldSeeds.contains(where: { $0.name == name }), !missing.contains(where: { $0.name == name })
             else { continue }
-            self.logger.notice("a member to join takes part again", metadata: ["seed": "\(name)"])
+            self.logger.notice("seed rejoined the cluster", metadata: ["seed": "\(name)"])
         }
         self.toldSeeds = missing
     }

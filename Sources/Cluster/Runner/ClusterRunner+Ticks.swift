@@ -7,7 +7,7 @@ extension ClusterRunner {
     private static let housekeepingInterval = TimeAmount.seconds(1)
     /// The time between two checks of this host's addresses.
     private static let hostLookPause: ClosedRange<Duration> = .milliseconds(500) ... .seconds(10)
-    /// Opinions are sampled at least this often, whether or not they have changed.
+    /// Health reports are sampled at least this often, whether or not they have changed.
     private static let opinionsInterval = Duration.seconds(1)
 
     func startTicking() {
@@ -27,7 +27,7 @@ extension ClusterRunner {
         self.tasks = []
     }
 
-    /// Passes the node's load to the gossip machine, and its opinions if they are due.
+    /// Passes the node's load to the gossip machine, and its health reports if they are due.
     private func tick() {
         guard self.life == .running else { return }
         let now = self.now
@@ -75,7 +75,7 @@ extension ClusterRunner {
         self.lookUp(self.seedLookup.look(up: self.settings.seeds))
     }
 
-    /// Waits for a look-up in progress, and takes in its result.
+    /// Applies the result of a running lookup when it completes.
     func lookUp(_ lookup: EventLoopFuture<SeedBook.Findings>) {
         self.isLookingUp = true
         lookup.whenComplete { result in
@@ -94,7 +94,7 @@ extension ClusterRunner {
         self.log.say(.reach, .error, "cluster.address cannot reach any seed; [::] reaches all", bound, now: self.now)
     }
 
-    /// Takes in the result of a look-up of the seeds and of this host's addresses.
+    /// Applies newly resolved seed and host addresses.
     func apply(_ findings: SeedBook.Findings) {
         let before = self.addresses.map { self.seeds.addresses(for: $0) }
         for (seed, reason) in self.seeds.receive(findings, now: self.now) {

@@ -19,7 +19,7 @@ extension ClusterRunner {
         self.hooks.onGone(member)
     }
 
-    /// Notes that an authentic message came from a member.
+    /// Records that an authentic message came from a member.
     func hear(_ sender: MemberIdentity) {
         if self.heard[sender.name]?.identity == sender { self.heard[sender.name]?.heardAt = self.now }
     }
@@ -48,12 +48,14 @@ extension ClusterRunner {
         self.seeds.isIncomplete || !self.seeds.found.allSatisfy { self.seeds.isHere($0) }
     }
 
-    /// No other node answers at any seed: logs that; the machine keeps looking.
+    /// Logs that no seed responds.
+    ///
+    /// Discovery continues.
     func foundNobody() {
         let seeds = self.settings.seeds.map { "\($0.host):\($0.port)" }.joined(separator: ", ")
         self.logger.log(
             level: self.hasRemoteSeeds ? .warning : .notice,
-            "no other member answers: this node is alone, and goes on looking",
+            "no other member responds: this node is alone and keeps trying to join",
             metadata: ["join": "\(seeds)"]
         )
         self.hooks.onAlone()

@@ -7,11 +7,17 @@ import NIOCore
 /// Confined to its event loop.
 final class ClusterRunner: @unchecked Sendable {
     enum Life {
-        /// It does not take part in the cluster yet. Can become running or closed.
+        /// Not started yet.
+        ///
+        /// Can become running or closed.
         case idle
-        /// It takes part in the cluster. Can become left or closed.
+        /// Participating in the cluster.
+        ///
+        /// Can become left or closed.
         case running
-        /// It announced that the node leaves, and repeats that to members that missed it. Can become closed.
+        /// The node has announced its departure and repeats it to members that missed it.
+        ///
+        /// Can become closed.
         case left
         /// Everything is closed. Final.
         case closed
@@ -42,26 +48,26 @@ final class ClusterRunner: @unchecked Sendable {
         eventLoop: self.eventLoop
     )
 
-    /// The client for questions to members' programs, which do not pass through the gossip machine.
+    /// The client for peer queries, which bypass the gossip machine.
     lazy var inquirer = self.makeInquirer()
 
     var view: ClusterView?
-    /// What each member of the last view has sent to this node, by name.
+    /// The latest load and message time of each member in the last view, by name.
     var heard: [String: MemberLoad] = [:]
     var isJoined = false
-    /// How often connections were closed without an answer, by the members' addresses.
+    /// How often connections were closed without a response, by the members' addresses.
     var unanswered: [PeerAddress: Int] = [:]
     var contacts: SeedContacts
-    /// What is wrong with seeds, as it was last logged.
+    /// The seed problems that were last logged.
     var toldSeeds: [ClusterReport.Trouble] = []
-    /// The decisions to save, as the machine last reported them.
+    /// The overrides to save, as the machine last reported them.
     var kept: [Decision] = []
     var ownLoad = LoadReport()
     var traffic = TrafficCounters()
     var log: BoundedLog
     /// Callers that wait for the results of a path survey.
     var surveys: [EventLoopPromise<PathFindings?>] = []
-    /// Callers that wait for the answer to a question about a name.
+    /// Callers waiting for a peer DNS lookup.
     var nameWaiters: [NameList.Question: [EventLoopPromise<NameList?>]] = [:]
 
     /// The hash of this node's certificates; nil as long as it shares none.
@@ -74,12 +80,12 @@ final class ClusterRunner: @unchecked Sendable {
     private var isStepping = false
     /// The identity with a later epoch that the cluster remembers for this node's name, until the machine is restarted.
     private var outlived: MemberIdentity?
-    /// Another living node with this node's name, until the conflict is resolved.
+    /// Another live node with this node's name, until the conflict is resolved.
     private var namesake: (identity: MemberIdentity, address: PeerAddress)?
     /// Whether the machine's seeds include members that the former machine knew.
     var hasFormerMembers = false
     var rebornAt: Duration?
-    /// The earliest time for the next answer to a packet with an outdated epoch.
+    /// The earliest time for the next response to a packet with an outdated epoch.
     var nextFormerLife = Duration.zero
 
     /// The time for which the machine wants the next timer event.
@@ -181,7 +187,7 @@ final class ClusterRunner: @unchecked Sendable {
         }
     }
 
-    /// Carries out effects in their order, except that the node hears last that it has joined, when it knows the members.
+    /// Executes effects in order, but defers `joined` to the end so that the node already knows the members.
     private func performInOrder(_ effects: [GossipEffect]) {
         var isJoined = false
         for effect in effects {
@@ -225,7 +231,7 @@ final class ClusterRunner: @unchecked Sendable {
         self.wakeAt = nil
     }
 
-    // MARK: The alarm
+    // MARK: Timer
 
     private func wake(at time: Duration) {
         self.wakeAt = time

@@ -1,12 +1,12 @@
 import Gossip
 
-/// What this node has received from one member itself: its latest load, and when it last sent something.
+/// A member's latest load report and the time of its last direct message.
 struct MemberLoad {
     /// The most pools whose rates are kept of one member.
     private static let ratesMax = 4_096
 
     let identity: MemberIdentity
-    /// When a message last came from it; nil before the first.
+    /// When the member's last message arrived, or nil before the first.
     var heardAt: Duration?
     private(set) var load = LoadReport()
     private var rates: [PoolKey: UInt32] = [:]
@@ -15,10 +15,10 @@ struct MemberLoad {
         self.identity = identity
     }
 
-    /// New work that comes to it, in balancing decisions a second.
+    /// The member's backend selections per second.
     var requestsPerSecond: Double { self.rates.values.reduce(0) { $0 + Double($1) } / 1_000 }
 
-    /// Takes in a load report, which contains only some of its pools.
+    /// Merges a partial load report.
     mutating func receive(_ report: LoadReport) {
         self.load.inFlight = report.inFlight
         self.load.connections = report.connections
@@ -28,7 +28,7 @@ struct MemberLoad {
         }
     }
 
-    /// Clears its load, since the member is gone.
+    /// Clears the load of a member that is gone.
     mutating func void() {
         self.load = LoadReport()
         self.rates = [:]

@@ -3,16 +3,16 @@ import NIOCore
 /// Assembles a frame from the bytes of a connection: four bytes of length in network order, then the sealed bytes.
 struct FrameBuffer {
     enum Progress: Equatable {
-        /// Not all of it.
+        /// More bytes are needed.
         case incomplete
-        /// Its beginning, given once: enough to tell whether the rest is worth reading.
+        /// The start of the frame, returned once, which is enough to decide whether to read the rest.
         case begun([UInt8])
         case complete([UInt8])
-        /// Its length is 0 or above the limit.
+        /// The length is 0 or exceeds the limit.
         case oversized
     }
 
-    /// Bytes of the length before a frame.
+    /// The size in bytes of the length prefix.
     static let prefixSize = 4
 
     private let sizeMax: Int
@@ -20,11 +20,8 @@ struct FrameBuffer {
     private var bytes = ByteBuffer()
     private var isBegun = false
 
-    /// An empty buffer.
-    ///
-    /// - Parameters:
-    ///   - sizeMax: Bytes of a frame, at most, its length prefix not counted.
-    ///   - beginningSize: Bytes that are enough for ``Progress/begun(_:)``.
+    /// Creates a buffer for a frame of up to `sizeMax` bytes, excluding the prefix, which yields its first `headerSize`
+    /// bytes early.
     init(sizeMax: Int, beginningSize: Int) {
         self.sizeMax = sizeMax
         self.beginningSize = beginningSize
@@ -37,7 +34,9 @@ struct FrameBuffer {
         self.bytes.writeBuffer(&more)
     }
 
-    /// Checks how much has come; to be called again until it returns `incomplete`, `complete` or `oversized`.
+    /// Parses the buffered bytes.
+    ///
+    /// Call repeatedly until the result is `incomplete`, `complete` or `oversized`.
     mutating func next() -> Progress {
         guard let length = self.bytes.getInteger(at: self.bytes.readerIndex, as: UInt32.self) else {
             return .incomplete
@@ -54,7 +53,7 @@ struct FrameBuffer {
         return .complete(frame)
     }
 
-    /// A frame with its length before it.
+    /// Prepends the length prefix to a frame.
     static func encode(_ frame: [UInt8], allocator: ByteBufferAllocator) -> ByteBuffer {
         var buffer = allocator.buffer(capacity: Self.prefixSize + frame.count)
         buffer.writeInteger(UInt32(clamping: frame.count))

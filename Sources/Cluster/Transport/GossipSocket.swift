@@ -33,10 +33,9 @@ final class GossipSocket: @unchecked Sendable {
     /// The size of the kernel's receive buffer: enough for what a full mesh sends while this node is paused for a second.
     private static let receiveBufferSize: CInt = 1 << 20
 
-    /// Opens and binds.
+    /// Opens and binds the socket, or throws ``Failure``.
     ///
-    /// - Parameter address: The address; port 0 for one of the kernel's choice.
-    /// - Throws: ``Failure``.
+    /// Port 0 picks an ephemeral port.
     init(binding address: SocketAddress) throws {
         let kind = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let descriptor = socket(CInt(address.protocol.rawValue), kind, 0)
@@ -61,12 +60,7 @@ final class GossipSocket: @unchecked Sendable {
         if !self.isHandedOver, !self.isClosed { Glibc.close(self.descriptor) }
     }
 
-    /// Begins to read.
-    ///
-    /// - Parameters:
-    ///   - eventLoop: The event loop to read on.
-    ///   - handler: Creates the handler that receives the datagrams.
-    /// - Returns: Succeeds once reading has begun; from then on the channel owns the descriptor.
+    /// Starts reading with the handler that `handler` creates, and transfers the descriptor to the channel.
     func read(
         on eventLoop: any EventLoop,
         _ handler: @escaping @Sendable () -> any ChannelHandler

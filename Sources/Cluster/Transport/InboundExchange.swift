@@ -1,17 +1,17 @@
 import Gossip
 import NIOCore
 
-/// An incoming connection from another member: reads its request, writes the answer, and closes.
+/// An incoming connection from another member: reads its request, writes the response, and closes.
 final class InboundExchange: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// The request is being read. Can become answered or over.
+        /// Reading the request.
         case reading(FrameBuffer)
-        /// The answer is being written. Can become over.
+        /// Writing the response.
         case answered
-        /// Nothing more is taken. Final.
+        /// Further input is ignored.
         case over
     }
 
@@ -20,7 +20,7 @@ final class InboundExchange: ChannelInboundHandler {
     private var context: ChannelHandlerContext?
     private var deadline: Scheduled<Void>?
     private(set) var source: SocketAddress?
-    /// Bytes of the request that the server counts as held.
+    /// The request bytes counted against the server's buffer limit.
     private(set) var bufferedBytes = 0
 
     init(server: StreamServer) {

@@ -1,20 +1,20 @@
 import Gossip
 import NIOCore
 
-/// An outgoing connection to another member: writes the request, reads the answer, and closes.
+/// An outgoing connection to another member: writes the request, reads the response, and closes.
 final class OutboundExchange: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     enum End {
         case answered([UInt8])
-        /// The beginning of the answer showed that it must be dropped; this many bytes had come.
+        /// The response failed the header check after this many bytes.
         case dropped(PacketFault, bytes: Int)
         /// The member could not be reached, or the connection broke.
         case failed
-        /// The member accepted the connection, and closed it without an answer.
+        /// The member accepted the connection, and closed it without a response.
         case unanswered
-        /// It took too long: to connect, or to answer.
+        /// The connect or the response timed out.
         case timeout(isConnected: Bool)
     }
 
@@ -75,14 +75,13 @@ final class OutboundExchange: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // Who closes a connection without having read all of the request resets it.
+        // A peer that closes without reading the whole request causes a reset.
         self.end(self.isConnected ? .unanswered : .failed)
     }
 
-    /// The time for the exchange is over.
     func timeOut() { self.end(.timeout(isConnected: self.isConnected)) }
 
-    /// Ends the exchange, unless it has ended.
+    /// Completes the exchange, at most once.
     func end(_ end: End) {
         guard !self.isOver else { return }
         self.isOver = true

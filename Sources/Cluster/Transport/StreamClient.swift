@@ -2,11 +2,11 @@ import Gossip
 import NIOCore
 import NIOPosix
 
-/// Performs exchanges over TCP: connects, sends a request, receives its answer and closes, all within a limited time.
+/// Performs exchanges over TCP: connects, sends a request, receives its response and closes, all within a limited time.
 ///
 /// Confined to its event loop.
 final class StreamClient {
-    /// The most exchanges at a time: 16 that the gossip machine has in progress at most, and a join and a transfer besides.
+    /// The concurrency limit: the gossip machine's 16 exchanges, plus a join and a state transfer.
     static let exchangesMax = 18
 
     private let exchangesMax: Int
@@ -27,15 +27,15 @@ final class StreamClient {
         self.eventLoop = eventLoop
     }
 
-    /// Begins an exchange.
+    /// Starts an exchange.
     ///
     /// - Parameters:
-    ///   - address: The address of the member to ask.
+    ///   - address: The member's address.
     ///   - request: The sealed request.
-    ///   - timeout: Nil for the usual one.
-    ///   - foresee: Returns the reason if the beginning of an answer shows that it will be dropped.
+    ///   - timeout: The timeout, or nil for the default.
+    ///   - precheck: Returns a reason to drop the response, given its header.
     ///   - completion: Called once with the result, unless ``cancelAll()`` comes first.
-    /// - Returns: Whether there was room for it.
+    /// - Returns: False if too many exchanges are in progress.
     func begin(
         to address: SocketAddress,
         request: [UInt8],

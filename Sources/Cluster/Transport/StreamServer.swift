@@ -2,14 +2,13 @@ import Gossip
 import NIOCore
 import NIOPosix
 
-/// Serves exchanges over TCP: a limited number at a time, each a request of limited size answered within a limited time.
+/// Serves TCP exchanges with limits on concurrency, request size and duration.
 ///
-/// When there are too many connections, the oldest one whose request is not complete is closed. A regular request takes
-/// milliseconds, so somebody who opens connections without sending anything cannot keep members out for long.
+/// At the connection limit, the oldest connection with an incomplete request is closed. A normal request takes
+/// milliseconds, so idle connections cannot lock members out for long.
 ///
 /// Confined to its event loop.
 final class StreamServer: @unchecked Sendable {
-    /// The most connections at a time.
     static let connectionsMax = 64
     /// The limit on the bytes of all incomplete requests together, as a multiple of the largest frame.
     private static let framesMax = 4
@@ -17,15 +16,15 @@ final class StreamServer: @unchecked Sendable {
     private static let backlog: CInt = 128
 
     struct Owner {
-        /// Returns the reason if the beginning of a request shows that it will be dropped.
+        /// Returns a reason to drop a request, given its header.
         var foresee: ([UInt8]) -> PacketFault?
-        /// Answers a request that came from an address; nil when the connection is to be closed.
+        /// Returns the response to a request, or nil to close the connection.
         var answer: ([UInt8], SocketAddress?) -> [UInt8]?
         /// A request was dropped after this many bytes.
         var dropped: (PacketFault, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
         var ended: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
-        /// An answer of this many bytes was written, or could not be.
+        /// Reports whether a response was written, and its size.
         var answered: (Bool, Int) -> Void
     }
 

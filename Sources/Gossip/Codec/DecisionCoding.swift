@@ -1,19 +1,16 @@
 extension Decision.Kind {
-    /// The kind of message that carries such decisions.
+    /// The message kind that carries overrides of this kind.
     fileprivate var message: MessageKind { self == .override ? .override : .addition }
 
-    /// The lowest protocol number (``GossipProtocol``) of the members that such decisions are sent to.
+    /// The minimum ``GossipProtocol`` number that a member needs to receive overrides of this kind.
     var protocolNumber: UInt8 { self == .override ? GossipProtocol.first : GossipProtocol.additions }
 }
 
 extension PayloadWriter {
-    /// Appends a decision.
+    /// Appends a backend override and returns whether it fit.
     ///
-    /// - Parameters:
-    ///   - decision: The decision.
-    ///   - wall: This node's wall clock. With it the time that is left until the expiry is sent too, because the receivers'
-    ///     clocks may differ. Members of the first release ignore that and go by the absolute expiry.
-    /// - Returns: Whether there was room.
+    /// If `wall`, the local wall clock, is given, the remaining TTL is sent too, because receivers' clocks may differ.
+    /// Members running the first release ignore the TTL and use the absolute expiry.
     @discardableResult
     mutating func decision(_ decision: Decision, wall: UInt64? = nil) -> Bool {
         let mark = begin(decision.kind.message)
@@ -34,13 +31,12 @@ extension PayloadWriter {
 }
 
 extension PayloadReader {
-    /// Reads a decision.
+    /// Reads a backend override.
     ///
     /// - Parameters:
-    ///   - kind: Its kind, which follows from the message's.
-    ///   - wall: This node's wall clock, to which the remaining time that the sender stated is added; nil to use the absolute
-    ///     expiry, by the sender's clock.
-    /// - Returns: The decision; nil when the message is invalid.
+    ///   - kind: The override kind, derived from the message kind.
+    ///   - wall: The local wall clock, to which the sender's TTL is added. Nil uses the sender's absolute expiry.
+    /// - Returns: The override, or nil if the message is invalid.
     mutating func decision(_ kind: Decision.Kind, wall: UInt64? = nil) -> Decision? {
         guard let flags = byte(), let pool = string(), let backend = string(),
             let milliseconds = varint(max: PayloadFormat.millisecondsMax), let counter = varint32(),

@@ -1,17 +1,17 @@
-/// The payload that tells a node that a later process of its name was heard, when all else about that process is forgotten.
+/// Notifies a node that its name was already seen with a later epoch, after that member record has been purged.
 ///
-/// Each process that runs under a node's name is one life of the node, told apart by its epoch. Members forget dead members after
-/// a while, but keep the latest epoch of each name and drop packets with an earlier one. So a node that restarts with a clock
-/// behind that epoch would be ignored without knowing why. The record in this payload says that the later life has left, so the
-/// node may take its name again with an epoch after that one's.
+/// Each process that runs under a node name has a distinct epoch. Members eventually purge dead members, but keep the
+/// latest epoch of each name and drop packets with an earlier one. A node that restarts with its clock behind that
+/// epoch would be silently ignored. This payload marks the later process as left, so the node can reclaim its name with
+/// a higher epoch.
 package enum FormerLifePayload {
-    /// The payload for a node.
+    /// Builds the payload.
     ///
     /// - Parameters:
-    ///   - newest: The latest life of the node that was heard.
-    ///   - address: Where the node is now.
-    ///   - size: Bytes of the packet that the node sent: the answer must not be longer.
-    /// - Returns: The payload; nil when it does not fit into that size.
+    ///   - newest: The node's identity with the latest known epoch.
+    ///   - address: The node's current address.
+    ///   - size: The size of the node's packet, which the response must not exceed.
+    /// - Returns: The payload, or nil if it does not fit.
     package static func bytes(newest: MemberIdentity, at address: PeerAddress, size: Int) -> [UInt8]? {
         var writer = PayloadWriter(limit: max(1, size))
         let facts = NodeFacts(host: "", zone: "", version: "")
@@ -20,15 +20,14 @@ package enum FormerLifePayload {
     }
 }
 
-/// A payload without content, which stands for a packet that must be ignored and may still need an answer.
+/// An empty payload that replaces a packet whose content must be ignored but which may still need a response.
 ///
-/// The runner gives it to the machine in place of an authentic packet from an earlier life (process) of its sender. What that
-/// packet says is void, but its sender may have to learn that a later process has its name.
+/// The runner substitutes it for an authentic packet with a stale epoch, whose sender may need to learn that a later
+/// process has its name.
 package enum SilentPayload {
-    /// A silent payload of the original packet's size, so that the answer may be as long.
+    /// Returns a payload padded to `size`, the original packet's size, so that the response may be equally long.
     ///
-    /// - Parameter size: Bytes it is to have.
-    /// - Returns: The payload; at least its version byte.
+    /// It has at least the version byte.
     package static func bytes(size: Int) -> [UInt8] {
         var writer = PayloadWriter(limit: max(1, size))
         writer.pad(to: size)

@@ -1,31 +1,21 @@
-/// A question from one member's program to another's over TCP; gossip carries its bytes without interpreting them.
+/// An application-level request between members over TCP, whose body is opaque to gossip.
 ///
-/// Members whose protocol number is below ``GossipProtocol/inquiries`` are not asked.
+/// It is not sent to members whose protocol number is below ``GossipProtocol/inquiries``.
 package enum Inquiry {
-    /// The payload that asks a question.
-    ///
-    /// - Parameters:
-    ///   - question: In the program's own form.
-    ///   - settings: The limits of payloads.
-    /// - Returns: The payload; empty for a question that is too long to be sent.
+    /// Encodes an opaque request, or returns an empty payload if it exceeds the size limit.
     package static func payload(asking question: [UInt8], settings: GossipSettings) -> [UInt8] {
         payload(.inquiry, question, settings) ?? []
     }
 
-    /// The payload that answers a question.
-    ///
-    /// - Parameters:
-    ///   - answer: In the program's own form.
-    ///   - settings: The limits of payloads.
-    /// - Returns: The payload; nil when the answer is too long to be sent.
+    /// Encodes an opaque response, or returns nil if it exceeds the size limit.
     package static func payload(answering answer: [UInt8], settings: GossipSettings) -> [UInt8]? {
         payload(.inquiryAnswer, answer, settings)
     }
 
-    /// The question in a payload; nil when it is something else.
+    /// Returns the request body in a payload, if any.
     package static func question(in payload: [UInt8]) -> [UInt8]? { body(.inquiry, in: payload) }
 
-    /// The answer in a payload; nil when it is something else.
+    /// Returns the response body in a payload, if any.
     package static func answer(in payload: [UInt8]) -> [UInt8]? { body(.inquiryAnswer, in: payload) }
 
     private static func payload(_ kind: MessageKind, _ bytes: [UInt8], _ settings: GossipSettings) -> [UInt8]? {

@@ -1,22 +1,19 @@
-/// One packet's worth of a member's load and opinions.
+/// One packet's worth of a member's load and health reports.
 struct LoadPart: Sendable, Equatable {
     /// The sender's protocol number, from 1 to 128; see ``GossipProtocol``.
     var protocolNumber = GossipProtocol.own
-    /// The number of the tick that it was sent in; all parts of one tick have the same.
+    /// The tick number, shared by all load messages of one tick.
     var sequence: UInt64
     /// Whether the receiver should forward it to the members of its segment; see ``RelayPlan``.
     var wantsRelay = false
     /// The load numbers that changed or are due to be repeated.
     var report = LoadReport()
-    /// The opinions that changed or are due to be repeated.
+    /// The health reports that changed or are due to be repeated.
     var opinions: [Opinion] = []
 }
 
 extension PayloadWriter {
-    /// Appends the sender's own load.
-    ///
-    /// - Parameter part: The load and opinions to write.
-    /// - Returns: Whether there was room.
+    /// Appends the local node's load message and returns whether it fit.
     @discardableResult
     mutating func load(_ part: LoadPart) -> Bool {
         let mark = begin(.load)
@@ -42,7 +39,9 @@ extension PayloadWriter {
         return end(mark)
     }
 
-    /// Appends how many connections clients have; members of releases that do not know this field never read that far.
+    /// Appends per-client connection counts.
+    ///
+    /// Older releases stop reading before this field.
     private mutating func clientCounts(_ counts: [LoadReport.ClientCount]) {
         varint(UInt64(counts.count))
         for count in counts {
@@ -51,7 +50,9 @@ extension PayloadWriter {
         }
     }
 
-    /// Appends what the member took out of rate limits' buckets; where that is nothing, the message ends before this field.
+    /// Appends the member's rate limit bucket usage.
+    ///
+    /// An empty trailing list is omitted.
     private mutating func bucketUses(_ uses: [LoadReport.BucketUse], isLast: Bool) {
         guard !uses.isEmpty || !isLast else { return }
         varint(UInt64(uses.count))
@@ -61,12 +62,7 @@ extension PayloadWriter {
         }
     }
 
-    /// Appends another member's load message unchanged.
-    ///
-    /// - Parameters:
-    ///   - origin: Whose it is.
-    ///   - body: The body of its load message.
-    /// - Returns: Whether there was room.
+    /// Appends the unchanged body of another member's load message and returns whether it fit.
     @discardableResult
     mutating func relayedLoad(origin: MemberIdentity, body: [UInt8]) -> Bool {
         let mark = begin(.relayedLoad)
@@ -76,12 +72,7 @@ extension PayloadWriter {
         return end(mark)
     }
 
-    /// Appends the opinions of a member, for a state transfer.
-    ///
-    /// - Parameters:
-    ///   - opinions: The member's opinions.
-    ///   - owner: The member.
-    /// - Returns: Whether there was room.
+    /// Appends a member's health reports to a state transfer and returns whether they fit.
     mutating func opinions(_ opinions: [Opinion], of owner: MemberIdentity) -> Bool {
         let mark = begin(.opinions)
         string(owner.name)
@@ -90,7 +81,9 @@ extension PayloadWriter {
         return end(mark)
     }
 
-    /// Appends a list of opinions; `isLast`: Whether the message ends with them.
+    /// Appends a list of health reports.
+    ///
+    /// `isLast` is true if no other field follows.
     private mutating func opinions(_ opinions: [Opinion], isLast: Bool) {
         varint(UInt64(opinions.count))
         for opinion in opinions {
@@ -101,11 +94,9 @@ extension PayloadWriter {
         upTimes(opinions, isLast: isLast)
     }
 
-    /// Appends how long each backend has been up, one number for each opinion; left out where no opinion has one and nothing
-    /// follows.
+    /// Appends the backend uptime of each health report, unless none has one and no field follows.
     ///
-    /// These numbers follow all older fields, so members of releases that do not know them never read that far. The same holds
-    /// for the fields after them.
+    /// Older releases stop reading before this field and those after it.
     private mutating func upTimes(_ opinions: [Opinion], isLast: Bool) {
         guard !isLast || opinions.contains(where: { $0.upForMilliseconds != nil }) else { return }
         for opinion in opinions { varint(opinion.codedUpTime) }
@@ -168,7 +159,7 @@ extension PayloadReader {
         return MemberIdentity(name: name, epoch: epoch)
     }
 
-    /// Reads a list of opinions.
+    /// Reads a list of health reports.
     mutating func opinions() -> [Opinion]? {
         guard let total = count(ofAtLeast: 10) else { return nil }
         var opinions: [Opinion] = []
@@ -188,9 +179,7 @@ extension PayloadReader {
         return upTimes(&opinions) ? opinions : nil
     }
 
-    /// Reads how long each backend has been up, where the message has that.
-    ///
-    /// - Returns: Whether it is valid.
+    /// Reads the backend uptimes, if present, and returns whether they are valid.
     private mutating func upTimes(_ opinions: inout [Opinion]) -> Bool {
         guard remaining > 0 else { return true }
         for index in opinions.indices {
@@ -202,7 +191,9 @@ extension PayloadReader {
 }
 
 extension LoadReport.ClientCount {
-    /// The count as packets encode it; its lowest bit is set where the member asks for the others' counts.
+    /// The wire encoding of the count.
+    ///
+    /// The lowest bit requests the other members' counts.
     var coded: UInt64 { UInt64(self.count) << 1 | (self.asks ? 1 : 0) }
 
     init(key: CountedKey, coded: UInt64) {
@@ -211,6 +202,6 @@ extension LoadReport.ClientCount {
 }
 
 extension Opinion {
-    /// How long the backend has been up, as packets encode it: 0 for unknown, else the milliseconds plus one.
+    /// The wire encoding of the backend's uptime: 0 for unknown, otherwise milliseconds plus one.
     var codedUpTime: UInt64 { self.upForMilliseconds.map { UInt64($0) + 1 } ?? 0 }
 }

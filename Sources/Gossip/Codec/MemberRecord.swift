@@ -1,41 +1,40 @@
-/// What one member says about another, or about itself: everything about a member that is replicated.
+/// The replicated state of one member.
 struct MemberRecord: Sendable, Equatable {
     var identity: MemberIdentity
-    /// The refutation counter (SWIM's incarnation number): only the member itself raises it, for each new statement about itself.
+    /// The SWIM incarnation number.
+    ///
+    /// Only the member itself increments it, with each update to its record.
     var incarnation: UInt64
     var state: MemberState
-    /// Where it receives packets; members of earlier releases know this address only.
+    /// The member's primary gossip address, the only one that older releases know.
     var address: PeerAddress
-    /// Its other addresses, such as that of the other IP version; nil when a member of an earlier release forwarded the record
-    /// without them.
+    /// Additional addresses, such as one of the other IP version.
+    ///
+    /// Nil if an older release forwarded the record without them.
     var others: [PeerAddress]? = []
-    /// The facts that it announces about itself.
     var facts: NodeFacts
     /// The hash of the name of the member that accused it, for a suspect or dead member; else 0.
     var accuser: UInt64 = 0
-    /// For a member that is dead or has left, the seconds since that was found out.
+    /// Seconds since the member was found to be dead or to have left.
     var ageSeconds: UInt64 = 0
-    /// Whether the sender uses the record to tell the member itself that TCP connections to it fail; never forwarded.
+    /// Whether the sender is notifying the member that TCP connections to it fail.
+    ///
+    /// Never forwarded.
     var isClosed = false
 
-    /// The most addresses besides the first that are sent of a member.
+    /// The maximum number of alternate addresses sent per member.
     static let othersMax = 3
 }
 
-/// The beginning of a record, which is enough to decide whether the rest must be read: records that are known already cost
-/// little.
+/// The leading fields of a member record, enough to skip known records without decoding the rest.
 struct MemberRecordHead: Sendable, Equatable {
     var identity: MemberIdentity
-    /// The refutation counter.
     var incarnation: UInt64
     var state: MemberState
 }
 
 extension PayloadWriter {
-    /// Appends a member message.
-    ///
-    /// - Parameter record: The record.
-    /// - Returns: Whether there was room.
+    /// Appends a member record and returns whether it fit.
     @discardableResult
     mutating func member(_ record: MemberRecord) -> Bool {
         let mark = begin(.member)
@@ -60,7 +59,7 @@ extension PayloadWriter {
 }
 
 extension PayloadReader {
-    /// Reads the beginning of a member message.
+    /// Reads the leading fields of a member record.
     mutating func memberHead() -> MemberRecordHead? {
         guard let state = byte().flatMap(MemberState.init(rawValue:)),
             let epoch = varint(max: PayloadFormat.millisecondsMax),
@@ -75,7 +74,7 @@ extension PayloadReader {
         )
     }
 
-    /// Reads what follows the beginning of a member message; more may follow in newer versions.
+    /// Reads the rest of a member record, ignoring fields added by newer releases.
     mutating func member(after head: MemberRecordHead) -> MemberRecord? {
         guard let place = address(),
             let accuser = fixed64(), let age = varint(max: UInt64(UInt32.max)),

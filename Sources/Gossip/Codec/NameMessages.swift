@@ -1,5 +1,5 @@
 extension PayloadWriter {
-    /// Appends a question about what a host name resolves to.
+    /// Appends a DNS lookup request.
     @discardableResult
     mutating func nameRequest(_ question: NameList.Question) -> Bool {
         let mark = begin(.nameRequest)
@@ -7,7 +7,7 @@ extension PayloadWriter {
         return end(mark)
     }
 
-    /// Appends a name's question and its answer.
+    /// Appends a DNS question and its answer.
     @discardableResult
     mutating func nameAnswer(_ list: NameList, to question: NameList.Question) -> Bool {
         let mark = begin(.nameAnswer)
@@ -39,13 +39,13 @@ extension PayloadWriter {
 }
 
 extension PayloadReader {
-    /// Reads a question about what a host name resolves to.
+    /// Reads a DNS lookup request.
     mutating func nameQuestion() -> NameList.Question? {
         guard let kind = byte().flatMap(NameList.Question.Kind.init(rawValue:)), let name = string() else { return nil }
         return NameList.Question(kind, of: name)
     }
 
-    /// Reads the answer to a name's question, which follows the question.
+    /// Reads the DNS answer that follows the question.
     mutating func nameList() -> NameList? {
         guard let age = varint(max: PayloadFormat.millisecondsMax), let addresses = addressList(),
             let count = count(ofAtLeast: 5)

@@ -1,36 +1,38 @@
-/// Asks a member which others it reaches.
+/// Requests a member's connectivity to other members.
 struct PathRequest: Sendable, Equatable {
-    /// Identifies one operator's question: the first request with it begins the check, later ones fetch the results.
+    /// The survey ID.
+    ///
+    /// The first request with this ID starts the check, and later ones poll for results.
     var survey: UInt64
-    /// Hashes of the names of the members to reach.
+    /// The name hashes of the members to probe.
     var names: [UInt64]
 }
 
-/// Whether UDP packets and TCP connections get through to a member; nil while that is not known.
+/// Whether a member is reachable over UDP and TCP.
+///
+/// Nil means not yet known.
 struct PathResult: Sendable, Equatable {
-    /// Whether UDP packets do.
     var udp: Bool?
-    /// Whether TCP connections do.
     var tcp: Bool?
 }
 
-/// Which other members a member reaches, as far as it has found out.
+/// A member's connectivity results so far.
 struct PathAnswer: Sendable, Equatable {
     /// The result for one member.
     struct Entry: Sendable, Equatable {
-        /// The hash of the name of the member that was to be reached.
+        /// The name hash of the probed member.
         var name: UInt64
         var result: PathResult
     }
 
     /// Whether the check has ended, so that the results are final.
     var isOver: Bool
-    /// The results; members that the answering member does not know are missing.
+    /// The results, omitting members that the responder does not know.
     var entries: [Entry]
 }
 
 extension PayloadWriter {
-    /// Appends a question about which members are reached.
+    /// Appends a connectivity request.
     @discardableResult
     mutating func pathRequest(_ request: PathRequest) -> Bool {
         let mark = begin(.pathRequest)
@@ -57,7 +59,7 @@ extension PayloadWriter {
 }
 
 extension PayloadReader {
-    /// Reads a question about which members are reached.
+    /// Reads a connectivity request.
     mutating func pathRequest() -> PathRequest? {
         guard let survey = fixed64(), let count = count(ofAtLeast: 8) else { return nil }
         var names: [UInt64] = []

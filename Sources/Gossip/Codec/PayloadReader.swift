@@ -4,29 +4,25 @@
 struct PayloadReader {
     private let bytes: [UInt8]
     private var position = 1
-    /// Where the message being read ends.
+    /// The end offset of the current message.
     private var end = 1
-    /// Where its body begins.
+    /// The start offset of the current message's body.
     private var start = 1
     /// Whether a message claims to be longer than the payload: nothing after it can be read.
     private(set) var isTruncated = false
 
-    /// A reader at a payload's first message; nil when the payload is empty or of another version.
-    ///
-    /// - Parameter payload: The payload.
+    /// Creates a reader, or returns nil if the payload is empty or has an unsupported version.
     init?(_ payload: [UInt8]) {
         guard let version = payload.first, version == PayloadFormat.version else { return nil }
         bytes = payload
     }
 
-    /// Bytes of the message that were not read yet.
+    /// The number of unread bytes in the current message.
     var remaining: Int { end - position }
-    /// The whole body of the message, whatever was read of it.
+    /// The current message's entire body, regardless of the read position.
     var body: [UInt8] { Array(bytes[start..<end]) }
 
-    /// Goes to the next message, however much of this one was read.
-    ///
-    /// - Returns: Its kind as a number, which may be one that is not known; nil after the last one.
+    /// Skips to the next message and returns its raw kind, which may be unknown, or nil at the end.
     mutating func next() -> UInt8? {
         position = end
         end = bytes.count
@@ -49,7 +45,7 @@ struct PayloadReader {
         return bytes[position]
     }
 
-    /// Reads a whole number in LEB128 of at most 64 bits.
+    /// Reads an unsigned LEB128 integer of at most 64 bits.
     mutating func varint() -> UInt64? {
         var result: UInt64 = 0
         var shift: UInt64 = 0
@@ -66,27 +62,24 @@ struct PayloadReader {
         return nil
     }
 
-    /// Reads a whole number that is not greater than `max`.
+    /// Reads a varint no greater than `max`.
     mutating func varint(max: UInt64) -> UInt64? {
         guard let value = varint(), value <= max else { return nil }
         return value
     }
 
-    /// Reads a whole number of at most 32 bits.
+    /// Reads a varint of at most 32 bits.
     mutating func varint32() -> UInt32? {
         varint(max: UInt64(UInt32.max)).map { UInt32(truncatingIfNeeded: $0) }
     }
 
-    /// Reads how many entries follow.
-    ///
-    /// - Parameter size: Bytes of an entry, at least.
-    /// - Returns: The number; nil when so many cannot be in the rest of the message.
+    /// Reads an entry count, or returns nil if that many entries of at least `size` bytes cannot fit in the message.
     mutating func count(ofAtLeast size: Int) -> Int? {
         guard let value = varint(), value <= UInt64(remaining / max(1, size)) else { return nil }
         return Int(value)
     }
 
-    /// Reads 64 bits, the lowest byte first.
+    /// Reads a little-endian 64-bit integer.
     mutating func fixed64() -> UInt64? {
         guard end - position >= 8 else { return nil }
         let value = bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: position, as: UInt64.self) }
@@ -94,10 +87,7 @@ struct PayloadReader {
         return UInt64(littleEndian: value)
     }
 
-    /// Reads a string.
-    ///
-    /// - Parameter max: Bytes it may have.
-    /// - Returns: Nil when it is longer, cut off or not UTF-8.
+    /// Reads a string, or returns nil if it exceeds `max` bytes, is truncated or is not UTF-8.
     mutating func string(max: Int = PayloadFormat.nameMax) -> String? {
         guard let length = varint(), length <= UInt64(max), length <= UInt64(remaining) else { return nil }
         let start = position
@@ -105,7 +95,7 @@ struct PayloadReader {
         return String(validating: bytes[start..<position], as: UTF8.self)
     }
 
-    /// Reads so many bytes as they are.
+    /// Reads `count` raw bytes.
     mutating func raw(_ count: Int) -> ArraySlice<UInt8>? {
         guard count >= 0, count <= remaining else { return nil }
         defer { position += count }

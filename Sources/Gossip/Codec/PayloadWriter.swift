@@ -2,12 +2,9 @@
 struct PayloadWriter {
     /// The payload so far, its version included.
     private(set) var bytes: [UInt8] = []
-    /// Bytes it may have in the end.
+    /// The maximum payload size in bytes.
     let limit: Int
 
-    /// An empty payload.
-    ///
-    /// - Parameter limit: Bytes it may have in the end.
     init(limit: Int) {
         self.limit = limit
         bytes.reserveCapacity(min(max(limit, 1), 1_200))
@@ -18,10 +15,7 @@ struct PayloadWriter {
     /// Bytes that may still be written.
     var room: Int { limit - bytes.count }
 
-    /// Begins a message.
-    ///
-    /// - Parameter kind: Its kind.
-    /// - Returns: The mark to give to ``end(_:)``.
+    /// Begins a message and returns the offset to pass to ``end(_:)``.
     mutating func begin(_ kind: MessageKind) -> Int {
         let mark = bytes.count
         bytes.append(kind.rawValue)
@@ -29,10 +23,9 @@ struct PayloadWriter {
         return mark
     }
 
-    /// Ends a message; removes it again when the payload has become too long.
+    /// Ends the message that starts at `mark`.
     ///
-    /// - Parameter mark: What ``begin(_:)`` gave.
-    /// - Returns: Whether the message fitted.
+    /// If it exceeds the limit, removes it and returns false.
     @discardableResult
     mutating func end(_ mark: Int) -> Bool {
         let length = bytes.count - mark - 2
@@ -56,19 +49,16 @@ struct PayloadWriter {
         return true
     }
 
-    /// Appends a message that was put together before, header included.
-    ///
-    /// - Parameter message: The message.
-    /// - Returns: Whether there was room.
+    /// Appends an encoded message, including its header, and returns whether it fit.
     mutating func append(message: [UInt8]) -> Bool {
         guard message.count <= room else { return false }
         bytes.append(contentsOf: message)
         return true
     }
 
-    /// Fills the payload up to a size with a padding message; leaves it alone when less than a message is missing.
+    /// Pads the payload to `size`, capped at the limit.
     ///
-    /// - Parameter size: The size wanted, at most the limit.
+    /// Does nothing if a padding message would not fit.
     mutating func pad(to size: Int) {
         let missing = min(size, limit) - bytes.count
         guard missing >= 2 else { return }
@@ -82,12 +72,11 @@ struct PayloadWriter {
         bytes.append(value)
     }
 
-    /// Appends bytes as they are.
     mutating func raw(_ value: ArraySlice<UInt8>) {
         bytes.append(contentsOf: value)
     }
 
-    /// Appends a whole number in LEB128: 7 bits a byte, the lowest first.
+    /// Appends an unsigned LEB128 integer.
     mutating func varint(_ value: UInt64) {
         var rest = value
         while rest >= 0x80 {
@@ -97,23 +86,19 @@ struct PayloadWriter {
         bytes.append(UInt8(truncatingIfNeeded: rest))
     }
 
-    /// Appends 64 bits, the lowest byte first.
+    /// Appends a little-endian 64-bit integer.
     mutating func fixed64(_ value: UInt64) {
         withUnsafeBytes(of: value.littleEndian) { bytes.append(contentsOf: $0) }
     }
 
-    /// Appends a string's length and its UTF-8 bytes, cut between characters when there are too many.
-    ///
-    /// - Parameters:
-    ///   - value: The string.
-    ///   - max: Bytes it may have.
+    /// Appends a length-prefixed UTF-8 string, truncated to `max` bytes at a character boundary.
     mutating func string(_ value: String, max: Int = PayloadFormat.nameMax) {
         let cut = Self.cut(value, to: max)
         varint(UInt64(cut.utf8.count))
         bytes.append(contentsOf: cut.utf8)
     }
 
-    /// Bytes that a whole number takes in LEB128.
+    /// The size in bytes of an integer's LEB128 encoding.
     static func size(of value: UInt64) -> Int {
         value < 0x80 ? 1 : (63 - value.leadingZeroBitCount) / 7 + 1
     }

@@ -6,33 +6,34 @@ struct Ping: Sendable, Equatable {
         var nameHash: UInt64
         var epoch: UInt64
 
-        /// Whichever node is at the address.
+        /// Matches any node at the address.
         static let anyone = Target(nameHash: 0, epoch: 0)
     }
 
-    /// The ping's number, which the answer repeats.
+    /// The sequence number, echoed in the ack.
     var sequence: UInt64
-    /// The member that it is meant for.
     var target: Target
-    /// Whether the answer should hold the record of the member that answers.
+    /// Whether the ack should include the responder's member record.
     var wantsRecord = false
 }
 
 /// A request to ping a third member.
 struct PingRequest: Sendable, Equatable {
-    /// The ping's number, which the answer repeats.
+    /// The sequence number, echoed in the ack.
     var sequence: UInt64
     var target: Ping.Target
-    /// How long the requesting member waits for the answer.
+    /// How long the requesting member waits for the response.
     var waitMilliseconds: UInt64
 }
 
-/// Hashes that are equal when the tables are.
+/// Hashes of the replicated tables, compared to detect divergence.
 struct Digest: Sendable, Equatable {
-    /// Over the member table.
+    /// The hash of the member table.
     var members: UInt64
     var overrides: UInt64
-    /// Over the decisions about which backends pools have; nil unless both members support these.
+    /// The hash of the backend additions and removals.
+    ///
+    /// Nil unless both members support them.
     var additions: UInt64?
 }
 
@@ -54,7 +55,7 @@ extension PayloadWriter {
         end(mark)
     }
 
-    /// Appends an answer that holds only the question's number.
+    /// Appends a response that contains only the request's sequence number.
     mutating func answer(_ kind: MessageKind, sequence: UInt64) {
         let mark = begin(kind)
         varint(sequence)
@@ -63,9 +64,7 @@ extension PayloadWriter {
 
     /// Appends a digest.
     ///
-    /// - Parameters:
-    ///   - digest: The hashes.
-    ///   - isAnswer: Whether it answers another digest, and so needs no answer itself.
+    /// If `isResponse` is set, the receiver does not reply.
     mutating func digest(_ digest: Digest, isAnswer: Bool) {
         let mark = begin(.digest)
         byte(isAnswer ? 1 : 0)

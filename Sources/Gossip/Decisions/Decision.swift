@@ -1,24 +1,24 @@
 import Base
 
-/// An operator's decision about one backend for the whole cluster; of several about one subject the last one holds, by (time, node
-/// name).
+/// An operator's cluster-wide override for one backend.
 ///
-/// Weight and drain are separate decisions, so that two of them made on both sides of a partition merge.
+/// For each subject the last writer wins, ordered by time and then node name. Weight and drain are separate overrides,
+/// so changes made on both sides of a partition merge.
 package struct Decision: Sendable, Hashable {
-    /// Each kind has a message and a file of its own, since the first release knows only overrides.
+    /// Each kind has a separate message and file, since the first release supports only weight and drain overrides.
     package enum Kind: String, Sendable, CaseIterable {
-        /// How pools use a backend that they have.
+        /// Changes the weight or drain state of an existing backend.
         case override = "overrides"
-        /// Which backends pools have, whatever the members' configurations say.
+        /// Adds or removes a backend, regardless of the members' configurations.
         case addition = "additions"
     }
 
     package enum Property: UInt8, Sendable, CaseIterable {
-        /// Its weight, 0 to 256.
+        /// The backend's weight, 0 to 256.
         case weight = 0
-        /// Whether it takes no new work: 1 when it does not.
+        /// 1 if the backend is draining.
         case drain = 1
-        /// Whether the pool has it: the weight with which it was added, 0 to 256, or ``Decision/removed``.
+        /// Pool membership: the weight with which the backend was added, 0 to 256, or ``BackendOverride/removed``.
         case presence = 2
 
         package var kind: Kind { self == .presence ? .addition : .override }
@@ -26,7 +26,7 @@ package struct Decision: Sendable, Hashable {
 
     package struct Subject: Sendable, Hashable, Comparable {
         package var pool: String
-        /// The backend's name; for ``Property/presence`` its address, written in one way by all members.
+        /// The backend's name or, for ``Property/presence``, its canonical address.
         package var backend: String
         package var property: Property
 
@@ -41,17 +41,19 @@ package struct Decision: Sendable, Hashable {
         }
     }
 
-    /// The value of ``Property/presence`` for a backend that the pool does not have.
+    /// The ``Property/presence`` value of a backend that was removed from its pool.
     package static let removed = UInt32.max
     private static let weightMax: UInt32 = 256
 
     package var subject: Subject
-    /// The decision; nil takes an earlier one back, so that the configuration holds again.
+    /// The overriding value.
+    ///
+    /// Nil clears an earlier override, so the configuration applies again.
     package var value: UInt32?
     package var time: HybridTime
-    /// The name of the node it was made on.
+    /// The name of the node that created the override.
     package var origin: String
-    /// When it ends by itself, in milliseconds since 1970; nil for never.
+    /// The expiry time in milliseconds since 1970, or nil for none.
     package var expiry: UInt64?
 
     package init(subject: Subject, value: UInt32?, time: HybridTime, origin: String, expiry: UInt64? = nil) {
@@ -66,29 +68,29 @@ package struct Decision: Sendable, Hashable {
 
     private static let yearMilliseconds: UInt64 = 365 * 24 * 3_600_000
 
-    /// The expiry of a decision that stays when its backend leaves the lists: a hundred years away, since earlier releases know no other
-    /// mark and would drop a decision that has one.
+    /// The expiry that marks an override as permanent: 100 years ahead, since older releases would drop an override
+    /// with any other marker.
     package static func keptExpiry(from wall: UInt64) -> UInt64 { wall.saturatingAdd(100 * yearMilliseconds) }
 
-    /// Whether it stays when its backend leaves the lists that pools are made from.
+    /// Whether the override persists when its backend is no longer listed for the pool.
     package var isKept: Bool {
         expiry.map { $0 > time.milliseconds.saturatingAdd(50 * Self.yearMilliseconds) } ?? false
     }
 
-    /// Milliseconds until it ends by itself; nil when only an operator ends it, or its backend's leaving.
+    /// Milliseconds until expiry, or nil if only an operator or the backend's removal ends the override.
     package func timeLeft(wall: UInt64) -> UInt64? {
         isKept ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
     }
 
-    /// Whether this decision replaces another about the same subject.
+    /// Whether this override replaces another about the same subject.
     package func wins(over other: Decision) -> Bool {
         time == other.time ? origin > other.origin : time > other.time
     }
 
-    /// Whether it has no effect: it was taken back, or its time is over.
+    /// Whether the override was cleared or has expired.
     func isVoid(wall: UInt64) -> Bool { value == nil || expiry.map { $0 <= wall } ?? false }
 
-    /// A hash that every node computes alike.
+    /// A hash that is the same on every node.
     var hash: UInt64 {
         var hash = Mixing.combine(subject.hash, time.milliseconds)
         hash = Mixing.combine(hash, UInt64(time.counter))
@@ -97,11 +99,11 @@ package struct Decision: Sendable, Hashable {
 }
 
 extension Decision {
-    /// What is decided, as messages and files have it.
+    /// The override's property and value as encoded in messages and files.
     package struct Code: Sendable, Equatable {
-        /// Which of the kind's choices, 0 to 63.
+        /// Selects the operation within the kind, 0 to 63.
         package var choice: UInt8
-        /// nil when an earlier decision is taken back.
+        /// The value, or nil to clear an earlier override.
         package var number: UInt32?
 
         package init(choice: UInt8, number: UInt32?) {
@@ -115,7 +117,9 @@ extension Decision {
         return value == Self.removed ? Code(choice: 1, number: 1) : Code(choice: 0, number: value)
     }
 
-    /// A decision as messages and files have it; nil for one that only a later release knows.
+    /// Decodes an override from a message or file.
+    ///
+    /// Returns nil if only a newer release supports it.
     package init?(
         _ kind: Kind,
         _ code: Code,
@@ -142,7 +146,7 @@ extension Decision {
 }
 
 extension Decision.Subject {
-    /// A hash that every node computes alike.
+    /// A hash that is the same on every node.
     var hash: UInt64 {
         Mixing.combine(Mixing.combine(Mixing.hash(pool), Mixing.hash(backend)), UInt64(property.rawValue))
     }

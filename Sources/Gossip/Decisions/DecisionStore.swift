@@ -1,45 +1,41 @@
 import Base
 
-/// Operators' decisions: the last writer's for each subject, those taken back included for a while.
+/// A last-writer-wins store of backend overrides, which keeps cleared ones as tombstones for a while.
 struct DecisionStore: Sendable {
-    /// The result of adding a decision.
+    /// The result of adding an override.
     enum Outcome: Sendable, Equatable {
-        /// It is now the valid one for its subject.
+        /// The override is now the current one for its subject.
         case stored
-        /// It was known already, or is older than the stored one.
+        /// The override is a duplicate, or older than the stored one.
         case known
-        /// It has expired or was taken back so long ago that it need not be remembered.
+        /// The override expired or was cleared longer ago than the retention period.
         case over
         case refused
     }
 
-    /// All decisions, sorted by subject.
+    /// All overrides, sorted by subject.
     private(set) var all: [Decision] = []
     private var digests: [Decision.Kind: UInt64] = [:]
-    /// The wall clock at which the next decision expires or is forgotten.
+    /// The wall-clock time at which the next override expires or is purged.
     private(set) var nextChange: UInt64?
     private let max: Int
     private let memory: UInt64
     /// The wall clock at the last call of ``expire(wall:)``.
     private var lookedAt: UInt64 = 0
-    /// The decisions that ``takeInForce(wall:)`` last returned; nil before the first time.
+    /// The last result of ``takeActive(wall:)``, or nil before the first call.
     private var published: [Decision]?
-    /// Whether the decisions in force may have changed since then.
+    /// Whether the active overrides may have changed since they were last published.
     private var mayDiffer = true
     /// Whether the files on disk may differ from ``all``.
     private var isUnkept = false
 
-    /// No decisions.
-    ///
-    /// - Parameters:
-    ///   - max: How many of each kind are kept, at most.
-    ///   - memory: How long a decision without effect is remembered, in milliseconds.
+    /// Creates a store for up to `max` overrides of each kind, keeping inactive ones for `retention` milliseconds.
     init(max: Int, memory: UInt64) {
         self.max = max
         self.memory = memory
     }
 
-    /// A hash over all decisions of a kind that does not depend on their order.
+    /// A hash over all overrides of a kind that does not depend on their order.
     func digest(of kind: Decision.Kind) -> UInt64 { digests[kind] ?? 0 }
 
     subscript(subject: Decision.Subject) -> Decision? {
@@ -47,9 +43,9 @@ struct DecisionStore: Sendable {
         return index < all.count && all[index].subject == subject ? all[index] : nil
     }
 
-    /// Adds a decision, unless the present one about the subject wins.
+    /// Stores an override unless the current one for its subject wins.
     ///
-    /// `isKept`: Whether it comes from the disk.
+    /// `isRestored` is true if it was read from disk.
     mutating func store(_ decision: Decision, wall: UInt64, isKept: Bool = false) -> Outcome {
         let index = index(of: decision.subject)
         if index < all.count, all[index].subject == decision.subject {
@@ -59,7 +55,7 @@ struct DecisionStore: Sendable {
         } else {
             if let end = end(of: decision), end <= wall { return .over }
             guard hasRoom(for: decision.kind) || evict(decision.kind, wall: wall) else { return .refused }
-            // The index is computed again, since evicting a decision may have moved it.
+            // The index is computed again, since evicting an override may have moved it.
             all.insert(decision, at: self.index(of: decision.subject))
         }
         digests[decision.kind, default: 0] &+= decision.hash
@@ -69,9 +65,9 @@ struct DecisionStore: Sendable {
         return .stored
     }
 
-    /// Forgets decisions that need not be remembered any more.
+    /// Purges inactive overrides whose retention period has passed.
     mutating func expire(wall: UInt64) {
-        // The wall clock was set back, so decisions that had expired may be in force again.
+        // The wall clock was set back, so overrides that had expired may be active again.
         let hasGoneBack = wall < lookedAt
         lookedAt = wall
         guard hasGoneBack || nextChange.map({ $0 <= wall }) ?? false else { return }
@@ -90,7 +86,7 @@ struct DecisionStore: Sendable {
         all = rest
     }
 
-    /// The decisions in force, if they have changed since the last call; else nil.
+    /// Returns the active overrides if they have changed since the last call.
     mutating func takeInForce(wall: UInt64) -> [Decision]? {
         guard mayDiffer else { return nil }
         mayDiffer = false
@@ -100,17 +96,17 @@ struct DecisionStore: Sendable {
         return now
     }
 
-    /// All decisions, if the files on disk may differ from them, else nil; they count as saved from then on.
+    /// Returns all overrides if there are unsaved changes, and marks them as saved.
     mutating func takeUnkept() -> [Decision]? {
         guard isUnkept else { return nil }
         isUnkept = false
         return all
     }
 
-    /// Notes that the files on disk differ from the stored decisions, so that they are written again.
+    /// Forces the override files to be rewritten.
     mutating func noteUnkept() { isUnkept = true }
 
-    /// When a decision is forgotten: a while after it was taken back or has expired; never while it is in force.
+    /// When an override is purged: one retention period after it is cleared or expires.
     private func end(of decision: Decision) -> UInt64? {
         if let expiry = decision.expiry { return expiry.saturatingAdd(memory) }
         return decision.value == nil ? decision.time.milliseconds.saturatingAdd(memory) : nil
@@ -125,7 +121,7 @@ struct DecisionStore: Sendable {
 
     private func hasRoom(for kind: Decision.Kind) -> Bool { all.count < max || all.count { $0.kind == kind } < max }
 
-    /// Makes room by forgetting the oldest decision of a kind that was taken back or has expired.
+    /// Evicts the oldest inactive override of a kind.
     private mutating func evict(_ kind: Decision.Kind, wall: UInt64) -> Bool {
         let void = all.indices.filter { all[$0].kind == kind && all[$0].isVoid(wall: wall) }
         guard let oldest = void.min(by: { all[$0].time < all[$1].time }) else { return false }
@@ -133,12 +129,12 @@ struct DecisionStore: Sendable {
         return true
     }
 
-    /// Where the decision about a subject is in ``all``, or belongs.
+    /// The index or insertion point of a subject in ``all``.
     private func index(of subject: Decision.Subject) -> Int { all.partitionPoint { $0.subject >= subject } }
 }
 
 extension UInt64 {
-    /// The sum, or the greatest number when it would be greater.
+    /// Adds `other`, returning `UInt64.max` on overflow.
     func saturatingAdd(_ other: UInt64) -> UInt64 {
         let (sum, isOverflow) = addingReportingOverflow(other)
         return isOverflow ? .max : sum

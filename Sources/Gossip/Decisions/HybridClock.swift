@@ -1,33 +1,23 @@
-/// The clock that orders decisions: the wall clock, or the latest moment seen anywhere when that is later.
+/// The hybrid logical clock that orders overrides: the later of the wall clock and the latest observed timestamp.
 ///
-/// A member whose wall clock is far ahead does not pull the others' clocks along: its timestamps are accepted only up to
-/// ``leadMax`` ahead of this node's wall clock.
+/// Timestamps more than ``skewMax`` ahead of the local wall clock are ignored, so one fast clock cannot advance the
+/// others.
 struct HybridClock: Sendable {
-    /// How far another's moment may be ahead of this node's wall clock to be taken in, in milliseconds.
+    /// How far a remote timestamp may be ahead of the local wall clock, in milliseconds.
     static let leadMax: UInt64 = 3_600_000
     private var last = HybridTime(milliseconds: 0)
 
-    /// A moment later than all before it.
-    ///
-    /// - Parameters:
-    ///   - wall: The wall clock.
-    ///   - earlier: Another moment that the result must be later than, if any.
-    /// - Returns: The moment.
+    /// Returns a timestamp later than all previous ones and than `earlier`, if given.
     mutating func next(wall: UInt64, after earlier: HybridTime?) -> HybridTime {
         let floor = HybridTime(milliseconds: min(wall, PayloadFormat.millisecondsMax))
         let moment = max(floor, Self.successor(of: last))
-        // The new decision must win over an earlier one with a timestamp far ahead, without moving the clock there.
+        // The new override must win over an earlier one with a timestamp far ahead, without moving the clock there.
         if let earlier, earlier >= moment { return Self.successor(of: earlier) }
         last = moment
         return moment
     }
 
-    /// Advances the clock to another node's timestamp, if that is plausible.
-    ///
-    /// - Parameters:
-    ///   - moment: The moment.
-    ///   - wall: The wall clock.
-    /// - Returns: Whether it is plausible; false when it is too far ahead and was not taken in.
+    /// Advances the clock to a remote timestamp, or returns false if that is too far ahead.
     mutating func see(_ moment: HybridTime, wall: UInt64) -> Bool {
         guard moment.milliseconds <= wall &+ Self.leadMax else { return false }
         last = max(last, moment)
@@ -41,9 +31,9 @@ struct HybridClock: Sendable {
     }
 }
 
-/// A moment that orders decisions of different nodes: a hybrid logical clock (Kulkarni and others, 2014).
+/// A hybrid logical clock timestamp (Kulkarni et al., 2014), which orders overrides across nodes.
 package struct HybridTime: Hashable, Sendable, Comparable {
-    /// Milliseconds since 1970, the latest that the maker had seen anywhere.
+    /// The latest time that the creating node had observed, in milliseconds since 1970.
     package var milliseconds: UInt64
     /// Order within the millisecond.
     package var counter: UInt32

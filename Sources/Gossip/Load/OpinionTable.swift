@@ -1,4 +1,4 @@
-/// The opinions of one other member, as far as they were received; passed on to members that join later and missed them.
+/// The health reports received from one peer, kept to forward to members that join later.
 struct OpinionTable: Sendable {
     private struct Held: Sendable {
         var isUp: Bool
@@ -7,7 +7,7 @@ struct OpinionTable: Sendable {
         /// When the member saw the backend come up.
         var upSince: Duration?
         var statedAt: Duration
-        /// When the opinion came from the member itself; nil when it came in a state transfer.
+        /// When the health report came from the member itself; nil when it came in a state transfer.
         var heardAt: Duration?
     }
 
@@ -15,15 +15,10 @@ struct OpinionTable: Sendable {
 
     var isEmpty: Bool { held.isEmpty }
 
-    /// Takes in opinions.
+    /// Merges up to `max` health reports and returns those that are newer than the stored ones.
     ///
-    /// - Parameters:
-    ///   - opinions: What the member says.
-    ///   - now: The monotonic time.
-    ///   - max: How many are kept.
-    ///   - trust: For how long an opinion from the member itself is not replaced by these, which another member passed on; nil
-    ///     when these come from the member itself, in order.
-    /// - Returns: The opinions that were newer than the known ones.
+    /// For forwarded reports, `trust` is how long a directly received report takes precedence. It is nil for reports
+    /// that arrive in order from the member itself.
     mutating func receive(_ opinions: [Opinion], now: Duration, max: Int, after trust: Duration?) -> [Opinion] {
         opinions.filter { opinion in
             let checkedAt = now - .milliseconds(Int64(opinion.ageMilliseconds))
@@ -47,12 +42,7 @@ struct OpinionTable: Sendable {
         }
     }
 
-    /// The opinions that were stated lately, with their age of now, sorted by backend.
-    ///
-    /// - Parameters:
-    ///   - now: The monotonic time.
-    ///   - within: The longest time since an opinion was stated.
-    /// - Returns: The opinions.
+    /// Returns the reports refreshed within the given time, with updated ages, sorted by backend.
     func fresh(now: Duration, within: Duration) -> [Opinion] {
         held.filter { now - $0.value.statedAt <= within }.sorted { $0.key < $1.key }.map { key, held in
             Opinion(
@@ -65,7 +55,7 @@ struct OpinionTable: Sendable {
         }
     }
 
-    /// Forgets opinions that were not stated for a while.
+    /// Removes reports that have not been refreshed for `age`.
     mutating func forget(now: Duration, after age: Duration) {
         guard !held.isEmpty else { return }
         if held.contains(where: { now - $0.value.statedAt > age }) {

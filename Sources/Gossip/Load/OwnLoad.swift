@@ -1,10 +1,12 @@
-/// This node's load and opinions; chooses which of them go into the packets of a tick, one gossip interval.
+/// This node's load and health reports; chooses which of them go into the packets of a tick, one gossip interval.
 struct OwnLoad: Sendable {
-    /// Packets of one tick, at most; what does not fit comes with the next tick.
+    /// The maximum number of packets per tick.
+    ///
+    /// The remainder waits for the next tick.
     private static let partsMax = 4
-    /// Bytes of a load message that are neither rates nor counts nor opinions, at most.
+    /// The maximum size of a load message, excluding rates, counts and health reports.
     private static let overhead = 48
-    /// Clients that are repeated in one tick, at most: the rest of the room is for those whose counts have changed.
+    /// The maximum number of unchanged client counts resent per tick, which leaves room for changed ones.
     private static let repeatedClientsMax = 128
 
     /// The number of the last tick.
@@ -32,12 +34,7 @@ struct OwnLoad: Sendable {
         }
     }
 
-    /// Replaces the node's opinions.
-    ///
-    /// - Parameters:
-    ///   - opinions: All of them.
-    ///   - now: The monotonic time.
-    ///   - max: How many count at most; more are left out.
+    /// Replaces the node's health reports, keeping at most `max`.
     mutating func update(_ opinions: [Opinion], now: Duration, max: Int) {
         self.opinions = opinions.count > max ? Array(opinions.prefix(max)) : opinions
         opinionsAt = now
@@ -51,14 +48,14 @@ struct OwnLoad: Sendable {
         opinions.indices.map { opinion($0, now: now) }
     }
 
-    /// Begins a tick, and returns what goes into its packets: always at least one part, with the node's totals.
+    /// Starts a tick and returns its load messages.
     ///
     /// - Parameters:
     ///   - now: The monotonic time.
-    ///   - refreshPeriod: The time within which everything is sent at least once; zero to send everything now.
-    ///   - limit: Bytes of a load message, at most.
-    ///   - wantsRelay: Whether the receivers should forward it.
-    /// - Returns: The parts, each for a packet.
+    ///   - refreshPeriod: The period within which every value is sent. Zero sends everything now.
+    ///   - limit: The maximum message size in bytes.
+    ///   - wantsRelay: Whether receivers should forward the messages.
+    /// - Returns: One message per packet. There is always at least one, with the node's totals.
     mutating func tick(now: Duration, refreshPeriod: Duration, limit: Int, wantsRelay: Bool) -> [LoadPart] {
         let elapsed = tickedAt.map { now - $0 } ?? refreshPeriod
         // 15 % more than the elapsed time calls for, so that late ticks do not make the round longer than the refresh period.
@@ -79,14 +76,14 @@ struct OwnLoad: Sendable {
             part.report.inFlight = report.inFlight
             part.report.connections = report.connections
             part.report.accepted = report.accepted
-            // Opinions get at most half of the room at first, so that counts are sent with each tick however many opinions there
+            // Health reports get at most half of the room at first, so that counts are sent with each tick however many there
             // are.
             var room = limit - Self.overhead
             var half = room / 2
             room -= half
             fill(&part.opinions, from: &dueOpinions, room: &half, now: now)
             room += half
-            // Clients have a quarter for sure, and what is left in the end.
+            // Client counts are guaranteed a quarter of the space, plus any that remains at the end.
             var quarter = room / 4
             room -= quarter
             fill(&part.report.clientCounts, from: &dueClients, room: &quarter)

@@ -4,12 +4,7 @@ struct RelayBatch: Sendable {
     private var reports: [(origin: MemberIdentity, body: [UInt8])] = []
     private(set) var bytes = 0
 
-    /// Adds a report.
-    ///
-    /// - Parameters:
-    ///   - body: The body of a load message.
-    ///   - origin: Whose it is.
-    /// - Returns: Whether there was room.
+    /// Adds the body of a member's load message and returns whether it fit.
     mutating func add(_ body: [UInt8], of origin: MemberIdentity) -> Bool {
         let size = body.count + origin.name.utf8.count + 16
         guard bytes + size <= Self.bytesMax else { return false }

@@ -2,7 +2,7 @@ import Base
 
 /// Decides who forwards whose load in a cluster too big for everybody to send to everybody.
 ///
-/// The living members, ordered by a hash, are cut into about sqrt(N) segments. In each tick a member sends its report to one
+/// The live members, ordered by a hash, are cut into about sqrt(N) segments. In each tick a member sends its report to one
 /// member of each segment, a different one each time, which forwards the reports that it received to its whole segment. So a
 /// report takes one more hop, a member sends about sqrt(N) packets in a tick instead of N, and each forwarded packet holds the
 /// reports of many members.
@@ -13,7 +13,7 @@ struct RelayPlan: Sendable {
     private(set) var neighbours: [Int] = []
     private var phase = 0
 
-    /// Brings the plan up to date with the living.
+    /// Recomputes the segments if the set of live members has changed.
     mutating func update(_ table: MemberTable) {
         guard version != table.livingVersion else { return }
         version = table.livingVersion

@@ -1,5 +1,5 @@
-/// Absolute values by key, sent to others in parts: a share of all keys in turn, so that each is repeated regularly, and those
-/// that changed.
+/// Schedules absolute key-value pairs for sending: changed values, plus a rotating share so that each is resent
+/// regularly.
 struct RollingTable: Sendable {
     private struct Entry: Sendable {
         var key: UInt64
@@ -25,12 +25,12 @@ struct RollingTable: Sendable {
     func key(_ index: Int) -> UInt64 { entries[index].key }
     func value(_ index: Int) -> UInt64 { entries[index].value }
 
-    /// Replaces all keys and values.
+    /// Replaces all entries.
     ///
     /// - Parameters:
-    ///   - count: How many there are; they get the first indices, in this order.
-    ///   - keepsVanished: Whether a key that is no longer there is sent as 0 for a while.
-    ///   - element: The key and the value at an index.
+    ///   - count: The number of entries, which take the first indices in order.
+    ///   - keepsRemoved: Whether a removed key is sent as 0 for a while.
+    ///   - element: Returns the key and value at an index.
     mutating func update(count: Int, keepsVanished: Bool, element: (Int) -> (key: UInt64, value: UInt64)) {
         guard count == currentCount else { return rebuild(count, keepsVanished, element) }
         for index in 0..<count {
@@ -72,7 +72,6 @@ struct RollingTable: Sendable {
         return due
     }
 
-    /// Notes that an entry was sent.
     mutating func markTold(_ index: Int) {
         entries[index].told = entries[index].value
         if index >= currentCount { entries[index].farewells += 1 }

@@ -1,8 +1,8 @@
 import Base
 
-/// Which addresses members are reached at, this node included.
+/// Address selection for members and for this node.
 extension GossipMachine {
-    /// This node's addresses have changed: it announces them under the same identity, with a higher refutation counter.
+    /// Announces this node's new addresses with the same identity and a higher incarnation.
     mutating func setOwn(_ addresses: [PeerAddress]) {
         guard taken == nil, life != .left, let first = addresses.first else { return }
         var record = ownRecord
@@ -17,7 +17,7 @@ extension GossipMachine {
         announce(isForced: true)
     }
 
-    /// Takes in the addresses that a member of an earlier release had left out of the same record.
+    /// Fills in the alternate addresses that an older release dropped from the same record.
     mutating func completeAddresses(_ slot: Int, by record: MemberRecord) {
         let entry = table.entries[slot]
         guard record.incarnation == entry.incarnation, record.others != nil, !entry.hasAllAddresses else { return }
@@ -25,10 +25,9 @@ extension GossipMachine {
         isViewStale = true
     }
 
-    /// The kernel refused to send to an address.
+    /// Handles a send that the kernel rejected, which suggests a local problem.
     ///
-    /// This suggests a fault of this node, not of the member. If the member has another address that this node can send to, such
-    /// as one of the other IP version, that one is used.
+    /// Switches to another of the member's addresses, if one is usable.
     mutating func sendFailed(to address: PeerAddress) {
         if sendFailures.allow(at: time) { localHealth.fail() }
         for slot in table.living where table.entries[slot].address == address {
@@ -37,7 +36,7 @@ extension GossipMachine {
         }
     }
 
-    /// Pings an unresponsive member at its other addresses; the one that answers is used from then on.
+    /// Pings an unresponsive member at its alternate addresses, to switch to one that responds.
     mutating func tryOtherAddresses(of slot: Int) {
         let entry = table.entries[slot]
         guard !entry.others.isEmpty else { return }
@@ -47,7 +46,7 @@ extension GossipMachine {
         }
     }
 
-    /// A member has answered at another address than the one in use: use that.
+    /// Switches to the alternate address at which a member responded.
     mutating func apply(_ detour: Detour) {
         let entry = table.entries[detour.slot]
         // The member may have advertised other addresses since the ping.

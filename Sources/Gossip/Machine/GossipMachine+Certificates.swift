@@ -1,23 +1,21 @@
-/// How members share certificates; another part of the node reads and writes their contents, which gossip only carries.
+/// Certificate sharing, for which gossip only carries opaque bytes.
 ///
-/// A member with new certificates sends their hash to all; members with a different hash ask it for them over TCP. Members of
-/// earlier releases are sent nothing of this.
+/// A member with new certificates broadcasts their hash, and members with a different hash fetch them over TCP. Older
+/// releases are not sent these messages.
 extension GossipMachine {
-    /// This node's certificates have changed: sends their hash to all.
+    /// Broadcasts the hash of this node's certificates after a change.
     mutating func announceCertificates(_ digest: UInt64) {
         certificateDigest = digest
         broadcast(Self.encoded { $0.certificateDigest(digest) }, for: GossipProtocol.certificates)
     }
 
-    /// Adds the hash to a message that is sent anyway, for members that missed the broadcast.
+    /// Piggybacks the certificate hash on a payload, for members that missed the broadcast.
     func writeCertificateDigest(_ writer: inout PayloadWriter, for number: UInt8) {
         guard number >= GossipProtocol.certificates, let digest = certificateDigest else { return }
         writer.certificateDigest(digest)
     }
 
-    /// Takes in the hash of another member's certificates.
-    ///
-    /// - Returns: Whether the message was valid.
+    /// Handles another member's certificate hash and returns whether the message was valid.
     @discardableResult
     mutating func hearCertificateDigest(_ digest: UInt64?, of sender: MemberIdentity) -> Bool {
         guard let digest else { return false }
@@ -36,7 +34,7 @@ extension GossipMachine {
         }
     }
 
-    /// The payload of an answer; nil where this node gives none.
+    /// Returns the certificate response payload, or nil if there is none.
     func answer(_ certificates: [UInt8]?) -> [UInt8]? {
         var writer = PayloadWriter(limit: settings.transferMax)
         guard let certificates, writer.certificates(.certificateAnswer, certificates) else { return nil }
@@ -52,9 +50,7 @@ extension PayloadWriter {
         end(mark)
     }
 
-    /// Appends a question or an answer.
-    ///
-    /// - Returns: Whether there was room.
+    /// Appends a certificate request or response and returns whether it fit.
     fileprivate mutating func certificates(_ kind: MessageKind, _ bytes: [UInt8]) -> Bool {
         let mark = begin(kind)
         raw(bytes[...])

@@ -1,8 +1,10 @@
 extension GossipMachine {
-    /// The most decisions from one state transfer that are spread as news; the rest spreads by comparing digests.
+    /// The most overrides from one state transfer that are gossiped.
+    ///
+    /// The rest propagate through digest comparison.
     static let mergedNewsMax = 32
 
-    /// An operator decides on this node.
+    /// Applies an override that an operator set on this node.
     mutating func decide(_ subject: Decision.Subject, value: UInt32?, expiry: UInt64?) {
         guard life != .left else { return }
         guard isNameable(subject) else { return note(.limitReached("length of a name")) }
@@ -12,7 +14,9 @@ extension GossipMachine {
         broadcast(encoded(decision), for: decision.kind.protocolNumber)
     }
 
-    /// Shares decisions that this node saved before its restart again; later decisions of others win.
+    /// Restores and gossips the overrides saved before a restart.
+    ///
+    /// Newer overrides from other nodes win.
     mutating func restore(_ saved: [Decision]) {
         for decision in saved where isNameable(decision.subject) { receive(decision, isRestored: true) }
         if decisions.all.count < saved.count { decisions.noteUnkept() }
@@ -22,21 +26,23 @@ extension GossipMachine {
         subject.pool.utf8.count <= settings.nameMax && subject.backend.utf8.count <= settings.nameMax
     }
 
-    /// Stores a decision of another node, or one that this node saved before its restart; nil stands for an invalid message.
+    /// Stores a received or restored override.
     ///
-    /// - Returns: Whether there is one.
+    /// Returns false for nil, which stands for an invalid message.
     @discardableResult
     mutating func receive(_ decision: Decision?, isRestored: Bool = false) -> Bool {
         guard let decision else { return false }
         if !clock.see(decision.time, wall: wall), !isRestored {
             note(.limitReached("clock of \(decision.origin) far ahead"))
         }
-        // A decision that comes from this node's file need not be saved again.
+        // An override that comes from this node's file need not be saved again.
         _ = store(decision, isKept: isRestored)
         return true
     }
 
-    /// - Returns: Whether it is new, and now the valid one for its subject.
+    /// Stores and gossips an override.
+    ///
+    /// Returns whether it became the current one for its subject.
     private mutating func store(_ decision: Decision, isKept: Bool) -> Bool {
         let outcome = decisions.store(decision, wall: wall, isKept: isKept)
         if outcome == .refused { note(.limitReached(decision.kind.rawValue)) }
@@ -45,7 +51,9 @@ extension GossipMachine {
         return true
     }
 
-    /// Queues a decision as news; during a merge it is only noted, and ``MergedChanges`` decides later.
+    /// Queues an override for gossip.
+    ///
+    /// During a merge it is only recorded in ``MergedChanges``.
     mutating func spread(_ decision: Decision) {
         guard life == .running else { return }
         if merged != nil {
@@ -60,12 +68,12 @@ extension GossipMachine {
         )
     }
 
-    /// Queues some decisions as news again: members that TCP does not reach get them in no other way.
+    /// Requeues a random sample of overrides, which is how they reach members that are unreachable over TCP.
     mutating func repeatDecisions() {
         for decision in decisions.all.shuffled(using: &random).prefix(Self.mergedNewsMax) { spread(decision) }
     }
 
-    /// Reports the decisions in force and those to be saved, where they have changed.
+    /// Publishes the active overrides and persists the store, if they changed.
     mutating func publishDecisions() {
         if let changed = decisions.takeInForce(wall: wall) {
             inForce = changed

@@ -1,17 +1,16 @@
-/// How dead members, and those that have left, are forgotten: by the time since they went, so everywhere at about the same time.
+/// Purges dead and departed members by age, so that all nodes purge them at about the same time.
 extension GossipMachine {
-    /// The last part of ``GossipSettings/deadMemory``, in which a member is remembered but not shown any more: a minute of the
-    /// day.
+    /// The final part of ``GossipSettings/deadRetention``, during which a member is retained but hidden.
     private var farewell: Duration { min(.seconds(60), settings.deadMemory / 2) }
 
-    /// The time since a member went from which on it is not shown any more, in whole seconds.
+    /// The age at which a dead or departed member is hidden.
     private var farewellAge: UInt64 { ((settings.deadMemory - farewell).wholeMilliseconds + 999) / 1_000 }
 
-    /// Makes all members forget one that is dead or has left, as an operator wants.
+    /// Removes a dead or departed member from the whole cluster at an operator's request.
     ///
-    /// They are sent a record which says that it left so long ago that it is about to be forgotten. Earlier releases understand
-    /// that, and no late state transfer brings the member back meanwhile. If the member is still alive on the other side of a
-    /// network partition, it receives the record too and refutes it.
+    /// Broadcasts a record saying that the member left so long ago that it is about to be purged. Older releases
+    /// understand this, and a late state transfer cannot resurrect the member. If it is alive across a partition, it
+    /// also receives the record and refutes it.
     mutating func forget(named name: String) {
         guard life == .running, taken == nil, let slot = table.slot(of: name), slot > 0,
             !table.entries[slot].isLiving, !isFading(slot)
@@ -41,11 +40,10 @@ extension GossipMachine {
         record.state == .left && record.ageSeconds >= farewellAge
     }
 
-    /// Whether other members may have forgotten the dead or left member of a record already.
+    /// Whether other nodes may already have purged the record's dead or departed member.
     ///
-    /// Members do not forget it at exactly the same time. A member that has forgotten it and learned it again from one that has
-    /// not would pass it on in turn, and it would never be forgotten. So such records are ignored during the last ten seconds of
-    /// the day.
+    /// Nodes purge at slightly different times and could otherwise relearn the member from each other forever. Such
+    /// records are therefore ignored in the last ten seconds of the retention period.
     func isForgottenElsewhere(_ record: MemberRecord) -> Bool {
         !record.state.isLiving && .seconds(Int64(clamping: record.ageSeconds) + 1) > settings.deadMemory - farewell / 6
     }

@@ -19,23 +19,24 @@ extension GossipMachine {
         joinNext()
     }
 
-    /// Seeds that are asked at a time.
+    /// The number of seeds contacted concurrently.
     private static let seedsAtOnce = 3
-    /// Without an answer after this time, the next seeds are asked as well.
+    /// How long to wait for a response before also contacting the next seeds.
     private static let joinPatience = Duration.milliseconds(100)
-    /// Before seeds are asked again that led back to this node: an address that several nodes share may lead to another one then.
+    /// The delay before retrying seeds that led back to this node.
+    ///
+    /// A shared address may reach another node next time.
     private static let returnPause = Duration.milliseconds(500)
-    /// A node that only this host reaches counts as alone when no seed has answered for this long, since all of them may be starting
-    /// at the same moment.
+    /// How long a loopback-only node waits for its seeds, which may all be starting at the same time.
     private static let hostPatience = Duration.seconds(1)
 
-    /// How long nobody must have answered until the node counts as alone.
+    /// How long the node waits for any response before it considers itself alone.
     private var patience: Duration {
         let isOfHost = table.entries[0].address.isLoopback && !seeds.others.isEmpty && !seeds.allReturn
         return isOfHost ? min(Self.hostPatience, settings.findTime) : settings.findTime
     }
 
-    /// Asks the next seeds for the cluster's state without waiting for those that have not answered yet, so that dead ones cost
+    /// Asks the next seeds for the cluster's state without waiting for those that have not responded yet, so that dead ones cost
     /// little time.
     mutating func joinNext() {
         agenda.join = nil
@@ -47,7 +48,7 @@ extension GossipMachine {
         if seeds.isRoundOver { endJoinRound() } else { agenda.join = time + Self.joinPatience }
     }
 
-    /// When no seed has answered, asks a member that was met in another way, since all seeds may be down; if that fails, starts a
+    /// When no seed has responded, asks a member that was met in another way, since all seeds may be down; if that fails, starts a
     /// new round after a pause.
     mutating func endJoinRound() {
         guard life == .running, !isJoined, seeds.isRoundOver, !exchanges.contains(.join) else { return }
@@ -66,10 +67,10 @@ extension GossipMachine {
         agenda.join = time + settings.reviveInterval * (0.5 + 0.5 * random.fraction())
     }
 
-    /// No seed leads to another node.
+    /// Waits to be contacted when no seed leads to another node.
     ///
-    /// After a restart the members find this one, which then asks them for the cluster's state; a node
-    /// that nobody finds is the first of its cluster.
+    /// After a restart, members find this node and it fetches their state. A node that is never contacted starts a new
+    /// cluster.
     private mutating func awaitMember() {
         if table.living.isEmpty, time - startedAt >= patience { return becomeJoined() }
         agenda.join = time + (seeds.others.isEmpty ? Self.joinPatience : Self.returnPause)
@@ -78,7 +79,9 @@ extension GossipMachine {
         _ = openExchange(.join, to: table.entries[slot].address, request: request)
     }
 
-    /// No member answers: reports that once, and keeps looking.
+    /// Reports once that no member responds.
+    ///
+    /// Discovery continues.
     private mutating func becomeAlone() {
         guard !isAlone else { return }
         isAlone = true
@@ -95,7 +98,7 @@ extension GossipMachine {
         if !table.living.isEmpty { announce(isForced: true) }
     }
 
-    /// Pings members that others say are alive and that count as dead here.
+    /// Pings members that are locally marked dead but that peers report as alive.
     mutating func verify() {
         let table = self.table
         let items = verifications.takeDue(now: time) { item in
@@ -111,9 +114,9 @@ extension GossipMachine {
         }
     }
 
-    /// Pings a node that does not count as living, asks for its record, and sends it what others say about it.
+    /// Pings a node that is not known to be live, requesting its record and including any accusation against it.
     ///
-    /// The packet is padded, since the answer must not be longer.
+    /// The packet is padded, since the response must not be longer.
     mutating func sendQuestion(to address: PeerAddress, target: Ping.Target, accusation: MemberRecord?) {
         var writer = PayloadWriter(limit: settings.payloadMax)
         let ping = Ping(sequence: nextSequence(), target: target, wantsRecord: true)
@@ -125,7 +128,7 @@ extension GossipMachine {
         send(writer, to: address)
     }
 
-    /// This node's facts have changed: announces them.
+    /// Announces a change in this node's metadata.
     mutating func setOwn(_ facts: NodeFacts) {
         guard taken == nil, life != .left, facts != table.entries[0].facts else { return }
         var record = ownRecord
@@ -136,7 +139,7 @@ extension GossipMachine {
         announce()
     }
 
-    /// Announces to everybody that this node leaves.
+    /// Broadcasts that this node is leaving.
     mutating func leave() {
         guard life == .running else {
             life = .left

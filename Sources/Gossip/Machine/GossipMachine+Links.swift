@@ -1,19 +1,20 @@
-/// Checks whether all kinds of traffic get through between members.
+/// Link checks, which detect partially blocked traffic between members.
 ///
-/// A firewall may let UDP through but not TCP, and a link with a small MTU passes short packets but not long ones. All members
-/// then look alive, while state transfers and much of the news do not arrive. So each member is checked now and then with a small
-/// packet, a full one and a TCP connection.
+/// A firewall may pass UDP but not TCP, and a small path MTU drops only large packets. All members then look alive,
+/// while state transfers and many updates are lost. So each member is periodically checked with a small packet, a
+/// full-size packet and a TCP connection.
 extension GossipMachine {
     private static let checksMax = 4
     /// A new member is not checked before this time has passed, so that it can finish starting.
     private static let settlingTime = Duration.seconds(3)
     /// A failed check is repeated after this time.
     private static let doubtInterval = Duration.seconds(1)
-    /// A member whose connections to this node fail reports that repeatedly; without a report for this long the fault counts as
-    /// over.
+    /// A member repeatedly reports failing connections to this node.
+    ///
+    /// After this long without a report, they count as fixed.
     private static let closedMemory = Duration.seconds(60)
 
-    /// Evaluates the checks that are over, and begins the next one.
+    /// Evaluates finished link checks and starts the next one.
     mutating func checkLinks() {
         let patience = settings.exchangeTimeout + settings.digestInterval / 2
         while let index = links.checks.firstIndex(where: { $0.isOver(at: time, within: patience) }) {
@@ -49,9 +50,7 @@ extension GossipMachine {
         links.checks.append(check)
     }
 
-    /// Sends a ping that checks a link or an address and is not part of failure detection.
-    ///
-    /// - Returns: Its number.
+    /// Sends a ping that checks a link or address, outside failure detection, and returns its sequence number.
     mutating func sendLinkPing(to slot: Int, at address: PeerAddress, size: Int = 0) -> UInt64 {
         let sequence = nextSequence()
         var writer = PayloadWriter(limit: settings.payloadMax)
@@ -61,9 +60,9 @@ extension GossipMachine {
         return sequence
     }
 
-    /// Takes in a member's answer, if it belongs to such a ping.
+    /// Handles an ack for a link ping.
     ///
-    /// - Returns: Whether it does; otherwise it may answer a probe of failure detection.
+    /// Returns false for any other ack, which may belong to a failure detection probe.
     mutating func takeLinkAck(_ sequence: UInt64, of slot: Int) -> Bool {
         if let detour = links.takeDetour(sequence, of: slot) {
             apply(detour)
@@ -85,7 +84,7 @@ extension GossipMachine {
     private mutating func judge(_ check: LinkCheck) {
         let entry = table.entries[check.slot]
         guard entry.isLiving, entry.identity.epoch == check.epoch else { return }
-        // Not even a small packet was answered: the member may be dead, or not reachable at this address.
+        // Not even a small packet was acknowledged: the member may be dead, or not reachable at this address.
         if !check.isFullAnswered, check.isSmallAnswered == false { return tryOtherAddresses(of: check.slot) }
         judge(.fullPackets, of: check.slot, passes: check.isFullAnswered)
         guard check.isFullAnswered || check.isSmallAnswered == true, let passes = check.isStreamAnswered else { return }
@@ -108,9 +107,9 @@ extension GossipMachine {
         if table.entries[slot].link.isBlocked(fault) != wasBlocked { isViewStale = true }
     }
 
-    /// Reports a fault to the operator, once for as long as it lasts; and to the member, which may cause it without noticing.
+    /// Logs a link failure once per outage, and notifies the member, which may be causing it unknowingly.
     private mutating func report(_ fault: LinkFault, of slot: Int) {
-        // A fault with all members is more likely caused by this node.
+        // A failure that affects all members is probably caused by this node.
         let isEverywhere =
             table.living.count > 1 && table.living.allSatisfy { table.entries[$0].link.isDoubtful(fault) }
         if fault == .streams, !isEverywhere { tellClosed(slot) }
@@ -128,7 +127,7 @@ extension GossipMachine {
         }
     }
 
-    /// Tells a member over UDP that TCP connections to it fail, in a form that members of earlier releases ignore.
+    /// Tells a member over UDP that TCP connections to it fail, in a form that older releases ignore.
     private mutating func tellClosed(_ slot: Int) {
         var record = table.entries[slot].record(now: time)
         record.state = .alive

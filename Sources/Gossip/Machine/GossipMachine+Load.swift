@@ -1,30 +1,33 @@
 import Base
 
 extension GossipMachine {
-    /// Opinions that were not repeated for this many refresh periods are dropped.
+    /// Health reports that were not repeated for this many refresh periods are dropped.
     private static let opinionPeriods = 10
 
-    /// For this many refresh periods an opinion received from the member itself is not replaced by one that another member passed
-    /// on.
+    /// For this many refresh periods, a directly received health report takes precedence over forwarded ones.
     private static let trustPeriods = 3
 
-    /// How long an opinion is valid after it was last stated.
+    /// How long a health report stays valid without a refresh.
     var opinionLife: Duration { settings.refreshPeriod * Self.opinionPeriods }
 
-    /// Takes in this node's load, and sends it.
+    /// Updates and sends this node's load.
     mutating func setOwn(_ report: LoadReport) {
         ownLoad.update(report)
         sendLoad()
     }
 
-    /// Takes in this node's opinions; they are sent with the next load report, or at once where there was none lately.
+    /// Updates this node's health reports.
+    ///
+    /// They go out with the next load report, or immediately if none was sent recently.
     mutating func setOwn(_ opinions: [Opinion]) {
         if opinions.count > settings.opinionsMax { note(.limitReached("opinions")) }
         ownLoad.update(opinions, now: time, max: settings.opinionsMax)
         if time - (ownLoad.tickedAt ?? .zero) > settings.refreshPeriod { sendLoad() }
     }
 
-    /// Begins a tick; when the set of living members has changed, everything is sent, for the new ones.
+    /// Starts a tick.
+    ///
+    /// If the set of live members changed, all values are sent so that new members get them.
     private mutating func tick(limit: Int, wantsRelay: Bool) -> [LoadPart] {
         let isGreeting = greetedVersion != table.livingVersion
         greetedVersion = table.livingVersion
@@ -36,7 +39,7 @@ extension GossipMachine {
         )
     }
 
-    /// Sends this node's load and opinions, straight to everybody or through relays.
+    /// Sends this node's load and health reports, straight to everybody or through relays.
     private mutating func sendLoad() {
         guard life == .running, taken == nil else { return }
         if table.living.count + 1 > settings.meshMax {
@@ -90,7 +93,7 @@ extension GossipMachine {
         _ = relayBatch.add(reader.body, of: own)
     }
 
-    /// Forwards the load reports that other members sent to this node for its segment; for everybody where there are no segments.
+    /// Forwards queued load reports to this node's segment, or to all members in a full mesh.
     private mutating func handOn() {
         let payloads = relayBatch.take(limit: settings.payloadMax)
         guard !payloads.isEmpty else { return }
@@ -103,7 +106,7 @@ extension GossipMachine {
         }
     }
 
-    /// The messages that were just broadcast, as far as all members understand them and they take no more than half a packet.
+    /// Returns the recent broadcasts that all members support, up to half a packet.
     private mutating func takeEchoes() -> [UInt8] {
         guard !echoes.isEmpty else { return [] }
         var bytes: [UInt8] = []
@@ -115,7 +118,7 @@ extension GossipMachine {
         return bytes
     }
 
-    /// Takes in a part of a living member's load.
+    /// Handles a load message from a live member.
     mutating func receive(_ part: LoadPart, of slot: Int) {
         var part = part
         if let last = table.entries[slot].loadSequence, part.sequence < last { return }
@@ -139,14 +142,13 @@ extension GossipMachine {
         effects.append(.opinions(from: identity, part.opinions))
     }
 
-    /// Takes in a member's protocol number.
     mutating func learn(_ protocolNumber: UInt8, of slot: Int) {
         guard table.entries[slot].protocolNumber != protocolNumber else { return }
         table.entries[slot].protocolNumber = protocolNumber
         isViewStale = true
     }
 
-    /// Takes in a member's opinions that another member passed on.
+    /// Handles health reports that another member forwarded.
     mutating func receive(_ opinions: [Opinion], of owner: MemberIdentity) {
         guard let slot = table.slot(of: owner.name), slot > 0, table.entries[slot].isLiving,
             table.entries[slot].identity == owner

@@ -1,23 +1,23 @@
 import Base
 
-/// The state of this node while a node that started later has its name.
+/// The state of a node whose name was taken by a newer node.
 struct Taking: Sendable {
     /// Whether the runner was told to start again under this name, with a later epoch.
     var isOutlived: Bool
 }
 
 extension GossipMachine {
-    /// How long a dead node that had the name may come back, before this node takes the name again.
+    /// How long the name's holder must be dead before this node reclaims the name.
     private static let takingPatience = Duration.seconds(30)
 
-    /// Takes in a record about a node that has this node's name: this node itself, or another one.
+    /// Handles a record with this node's name, which may describe this node or another.
     mutating func takeOwn(_ record: MemberRecord) {
         guard life != .left else { return }
         if taken != nil { return takeHolder(record) }
         guard record.identity.epoch >= own.epoch else { return }
         if record.identity.epoch > own.epoch { return loseName(to: record) }
         let incarnation = table.entries[0].incarnation
-        // A record of this node with its present refutation counter or a later one would have its present address. So this record
+        // A record of this node with its present incarnation or a later one would have its present address. So this record
         // is about another node, which started in the same millisecond.
         if record.state == .alive, record.incarnation >= incarnation,
             !record.address.isSamePlace(as: table.entries[0].advertised)
@@ -30,10 +30,12 @@ extension GossipMachine {
         }
     }
 
-    /// A node that started later has the name: all members prefer its later epoch, so this node stops announcing itself.
+    /// Yields the name to a newer node.
+    ///
+    /// All members prefer the later epoch, so this node stops announcing itself.
     private mutating func loseName(to record: MemberRecord) {
         // A record with this node's own address must come from an earlier process of this node, after which the clock was set
-        // back. In that case, and when no living node has the name, this node may take it again.
+        // back. In that case, and when no live node has the name, this node may take it again.
         let isFree = !record.state.isLiving || record.address.isSamePlace(as: table.entries[0].address)
         taken = Taking(isOutlived: isFree)
         table.update(0, to: record, now: time)
@@ -71,8 +73,7 @@ extension GossipMachine {
         effects.append(.outlived(by: holder.identity))
     }
 
-    /// Takes in a packet whose sender has this node's name: this node itself, when a seed's address leads back to it, or another
-    /// node that started earlier or later.
+    /// Handles a packet sent under this node's name, either by itself through a seed address or by a conflicting node.
     mutating func receiveFromNamesake(_ payload: [UInt8], sender: MemberIdentity, source: PeerAddress) {
         guard life == .running, var reader = PayloadReader(payload) else { return }
         if sender == own {

@@ -1,12 +1,12 @@
-/// Resolves names of backends through members whose name servers answer.
+/// Resolves backend host names through peers whose DNS still works.
 extension GossipMachine {
-    /// Begins to ask members what a name resolves to.
+    /// Starts a lookup through peers.
     mutating func find(_ question: NameList.Question) {
         guard life == .running, taken == nil else { return effects.append(.found(question, nil)) }
         names.add(question, now: time)
     }
 
-    /// Reports the answers so far, and sends the questions that are due.
+    /// Emits completed lookups and sends the queries that are due.
     mutating func continueNames() {
         for (question, list) in names.takeFound() { effects.append(.found(question, list)) }
         let questions = names.questions
@@ -27,7 +27,7 @@ extension GossipMachine {
         for question in names.giveUp(now: time) { effects.append(.found(question, nil)) }
     }
 
-    /// Answers another member's questions about names, as far as this node's name servers have resolved them.
+    /// Responds to a peer's lookups with the results that this node has.
     func answer(_ questions: [NameList.Question], by list: (NameList.Question) -> NameList?) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.member(ownRecord)

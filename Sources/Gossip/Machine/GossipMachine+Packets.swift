@@ -1,7 +1,7 @@
 import Base
 
 extension GossipMachine {
-    /// What the answer to a received packet depends on.
+    /// The parts of a received packet that determine the response.
     private struct Packet {
         let sender: MemberIdentity
         let source: PeerAddress
@@ -12,10 +12,10 @@ extension GossipMachine {
         var hasOwnRecord = false
     }
 
-    /// The most bytes that a ping takes which is meant for whichever node is at an address.
+    /// The maximum encoded size of a ping addressed to any node.
     private static let questionSize = 23
 
-    /// Takes in a packet, and answers all its messages with one packet.
+    /// Processes a packet and responds to all its messages in one packet.
     mutating func receive(_ payload: [UInt8], from sender: MemberIdentity, source: PeerAddress) {
         guard life != .idle else { return }
         if life == .left { return sayGoodbye(again: sender) }
@@ -31,7 +31,7 @@ extension GossipMachine {
         respond(to: packet)
     }
 
-    /// Notes that a packet came from a member, which shows that it is alive.
+    /// Records that a packet came from a member, which shows that it is alive.
     private mutating func hearPacket(of sender: MemberIdentity) {
         guard case .living(let slot) = table.standing(of: sender) else { return }
         table.entries[slot].lastHeard = time
@@ -118,10 +118,10 @@ extension GossipMachine {
         return true
     }
 
-    /// Answers a packet with at most one packet, to the address that it came from.
+    /// Sends at most one response packet to the source address.
     ///
-    /// If no member is known at that address, the answer is not longer than the packet. So nobody can use this node to amplify a
-    /// flood towards a forged source address.
+    /// Unless a member is known at that address, the response is no larger than the request, which prevents
+    /// amplification attacks.
     private mutating func respond(to packet: Packet) {
         var isKnownPlace = false
         var told: Int?
@@ -163,11 +163,7 @@ extension GossipMachine {
         send(writer, to: packet.source)
     }
 
-    /// Asks an unknown sender for its record, and sends it this node's.
-    ///
-    /// - Parameters:
-    ///   - source: Where the sender is.
-    ///   - size: Bytes of its packet; the question is not longer.
+    /// Exchanges records with an unknown sender, using a packet no larger than `size`, the size of the sender's.
     mutating func introduce(to source: PeerAddress, size: Int) {
         guard introductions.allow(at: time) else { return }
         var writer = PayloadWriter(limit: min(size, settings.payloadMax))
@@ -178,7 +174,7 @@ extension GossipMachine {
         send(writer, to: source)
     }
 
-    /// Repeats to a member that still sends packets to this node that this node has left.
+    /// Repeats the leave announcement to a member that still sends packets to this node.
     private mutating func sayGoodbye(again sender: MemberIdentity) {
         guard taken == nil, case .living(let slot) = table.standing(of: sender),
             table.entries[slot].nextAccusation <= time

@@ -1,13 +1,13 @@
-/// Members that live, as others say, but whose packets do not arrive here, as with a firewall between two networks.
+/// Partial partitions: members that peers report as alive but whose packets do not arrive, such as behind a firewall.
 ///
-/// Decisions and opinions pass by the others anyway. Load goes straight to each member, so some of those that are reached pass it on:
-/// else the two would not know of each other's requests, and would exceed common limits.
+/// Overrides and health reports propagate through other members anyway. Load is normally sent directly, so reachable
+/// members must relay it. Otherwise the two sides would miss each other's requests and exceed shared limits.
 extension GossipMachine {
-    /// A member counts as parted without a load report of its own for this long.
+    /// A member counts as partitioned after this long without a direct load report.
     private static let silence = Duration.seconds(3)
-    /// An operator is told after this time.
+    /// How long a partition lasts before it is logged.
     private static let patience = Duration.seconds(10)
-    /// Members that are asked at a time to pass this node's load on.
+    /// The maximum number of members that relay this node's load per tick.
     private static let relaysMax = 2
 
     private func isParted(_ slot: Int, for silence: Duration) -> Bool {
@@ -16,7 +16,9 @@ extension GossipMachine {
             && entry.lastLoad.map { time - $0 >= silence } ?? true
     }
 
-    /// The members to pass this node's load on, others with each tick; none while all members hear one another.
+    /// The members that relay this node's load, rotating each tick.
+    ///
+    /// Empty when there is no partition.
     func relaysForParted(tick: UInt64) -> [Int] {
         let reached = table.living.filter { !isParted($0, for: Self.silence) }
         guard !reached.isEmpty, reached.count < table.living.count else { return [] }
@@ -24,10 +26,10 @@ extension GossipMachine {
         return (0..<min(Self.relaysMax, reached.count)).map { reached[(first + $0) % reached.count] }
     }
 
-    /// Tells an operator which members are parted from this node, each once for as long as that lasts.
+    /// Logs members that are partitioned from this node, once per outage.
     mutating func checkParted() {
         let parted = table.living.filter { isParted($0, for: Self.patience) && !table.entries[$0].isTCPOnly }
-        // A node that hears nobody is told so by other checks.
+        // Other checks report a completely isolated node.
         guard parted.count < table.living.count else { return }
         let identities = Set(parted.map { table.entries[$0].identity })
         for identity in identities.subtracting(links.parted).sorted() { note(.parted(from: identity)) }

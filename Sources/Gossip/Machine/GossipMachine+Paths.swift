@@ -1,8 +1,8 @@
-/// The checks of which members reach which.
+/// The state of connectivity checks between members.
 struct MemberPaths: Sendable {
     /// This node's own check of which members it reaches; kept after it has ended, so that others can fetch the result.
     var check: PathCheck?
-    /// The questions to all members, on behalf of an operator of this node; nil while there are none.
+    /// The cluster-wide survey that an operator started on this node, if any.
     var survey: PathSurvey?
 
     /// When the next step is due; nil when there is nothing to do.
@@ -12,17 +12,21 @@ struct MemberPaths: Sendable {
     }
 }
 
-/// Finds out which members reach which: each member checks which others it reaches, and the node that an operator asked collects
-/// the results.
+/// Connectivity surveys, in which every member probes the others and the operator's node collects the results.
 extension GossipMachine {
-    /// No further exchanges are opened for this while this many are in progress: failure detection needs the remaining ones.
+    /// Connectivity checks open no exchange while this many are in progress, which reserves the rest for failure
+    /// detection.
     private static let pathExchangesMax = 10
     /// Members that were declared dead within this time may be alive but unreachable, so they are checked too.
     private static let lostTime = Duration.seconds(600)
-    /// How many of these are checked, at most: each costs the other members some seconds.
+    /// The maximum number of recently dead members to check.
+    ///
+    /// Each costs the other members several seconds.
     private static let lostMax = 16
 
-    /// An operator asks which members reach which; if a survey is in progress already, its result answers this question too.
+    /// Starts a connectivity survey.
+    ///
+    /// If one is already running, its result serves this request too.
     mutating func surveyPaths() {
         guard life == .running, taken == nil, paths.survey == nil else { return }
         let lost = table.gone.filter { slot in
@@ -33,13 +37,12 @@ extension GossipMachine {
         paths.survey = PathSurvey(random.next(), of: members, now: time)
     }
 
-    /// Takes the steps that are due.
     mutating func continuePaths() {
         continueSurvey()
         continueCheck()
     }
 
-    /// Answers another member's path request with the results so far; the first request begins the check.
+    /// Responds to another member's path request with the results so far; the first request begins the check.
     mutating func answerPathRequest(_ request: PathRequest) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)
         writer.pathAnswer(findPaths(for: request))

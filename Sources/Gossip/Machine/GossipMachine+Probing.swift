@@ -2,20 +2,20 @@ extension GossipMachine {
     private static let probesMax = 16
     private static let silentProbesMax = 3
     private static let relayedMax = 64
-    /// A member whose load reports stopped is probed out of turn only within this time.
+    /// For how long after its last load report a silent member is probed ahead of the rotation.
     private static let silenceMax = Duration.seconds(5)
 
-    /// The timeout for the answer to a ping at present.
+    /// The current ack timeout, scaled by the local health multiplier.
     private mutating func patience() -> Duration { roundTrips.timeout() * localHealth.multiplier }
 
-    /// Probes the next member in turn from which no packet came within a probe period, and members whose load reports have
+    /// Probes the next member in the rotation that was silent for a probe period, plus members whose load reports
     /// stopped.
     mutating func probeNext() {
         agenda.probe = time + settings.probePeriod * localHealth.multiplier
         let fresh = time - settings.probePeriod
         let probed = probes.map(\.slot)
         let slot = order.next(in: table, using: &random) { entry in
-            // Only UDP packets count: an answer over TCP does not show that UDP works.
+            // Only UDP packets count: a response over TCP does not show that UDP works.
             !entry.isHeardByPacket(since: fresh) || entry.isTCPOnly
         }
         if let slot {
@@ -89,7 +89,7 @@ extension GossipMachine {
 
     /// Asks other members to ping on this node's behalf.
     ///
-    /// - Returns: Whether there is a member to ask.
+    /// Returns false if none is available.
     private mutating func askHelpers(_ index: Int) -> Bool {
         let helpers = helpers(except: probes[index].slot)
         guard !helpers.isEmpty else { return false }
@@ -125,9 +125,9 @@ extension GossipMachine {
         return true
     }
 
-    /// Asks over TCP whether a member is alive, at the address in its record unless another one is given.
+    /// Probes a member over TCP, by default at the address in its record.
     ///
-    /// - Returns: The number of the exchange, nil when too many are under way.
+    /// - Returns: The exchange ID, or nil if too many exchanges are in progress.
     mutating func openStreamProbe(
         _ purpose: Exchanges.Purpose,
         of record: MemberRecord,
@@ -141,19 +141,16 @@ extension GossipMachine {
         return openExchange(purpose, to: address ?? record.address, request: writer.bytes)
     }
 
-    /// A probe was answered neither directly, nor through other members, nor over TCP.
+    /// Suspects a member after the direct, indirect and TCP probes all failed.
     private mutating func fail(_ probe: Probe) {
         localHealth.fail(probe.helpers > 0 ? probe.helpers - probe.nacks : 1)
         let incarnation = table.entries[probe.slot].incarnation
         accuse(probe.slot, incarnation: incarnation, accuser: ownHash)
     }
 
-    /// A stream probe ended.
+    /// Handles the end of a TCP probe.
     ///
-    /// - Parameters:
-    ///   - id: The exchange.
-    ///   - slot: The member.
-    ///   - isAlive: Whether the member itself answered.
+    /// `isAlive` is true if the expected member responded.
     mutating func endStreamProbe(_ id: UInt64, slot: Int, isAlive: Bool) {
         let index = probes.firstIndex { $0.exchange == id }
         if isAlive {
@@ -171,12 +168,7 @@ extension GossipMachine {
         }
     }
 
-    /// Takes in an ack: from a member that was probed, from a helper, or for a ping that this node sent on another member's
-    /// behalf.
-    ///
-    /// - Parameters:
-    ///   - sequence: The number of the ping.
-    ///   - sender: The slot of the member that sent it.
+    /// Handles an ack from the member in slot `sender`, for a direct, indirect or relayed probe.
     mutating func receiveAck(sequence: UInt64, from sender: Int) {
         if takeLinkAck(sequence, of: sender) { return }
         if let index = probes.firstIndex(where: { $0.sequence == sequence }) {
@@ -204,18 +196,13 @@ extension GossipMachine {
         }
     }
 
-    /// A member that pinged on this node's behalf had no answer.
+    /// Records that an indirect prober got no ack.
     mutating func receiveNack(sequence: UInt64) {
         guard let index = probes.firstIndex(where: { $0.sequence == sequence }) else { return }
         probes[index].nacks = min(probes[index].helpers, probes[index].nacks + 1)
     }
 
-    /// A member asks this node to ping another.
-    ///
-    /// - Parameters:
-    ///   - request: What it asks for.
-    ///   - sender: The slot of the requesting member.
-    ///   - requester: Where the request came from.
+    /// Handles an indirect ping request from the member in slot `sender`.
     mutating func receivePingRequest(_ request: PingRequest, of sender: Int, from requester: PeerAddress) {
         guard relayedProbes.count < Self.relayedMax,
             let slot = table.slot(ofHash: request.target.nameHash), slot > 0,
@@ -237,7 +224,7 @@ extension GossipMachine {
         sendPing(sequence: sequence, to: slot)
     }
 
-    /// Sends nacks for pings on others' behalf that were not answered in time, and forgets those pings in the end.
+    /// Sends nacks for overdue relayed probes and removes expired ones.
     mutating func expireRelayedProbes() {
         guard !relayedProbes.isEmpty else { return }
         for index in relayedProbes.indices where !relayedProbes[index].isNacked && relayedProbes[index].nackAt <= time {

@@ -1,14 +1,14 @@
 /// Checks whether the other members reach this node.
 extension GossipMachine {
-    /// Without packets that members send on their own (not as answers) for this long, none seem to arrive.
+    /// The node counts as unreachable after this long without unsolicited packets.
     private static let unreachedAfter = Duration.seconds(10)
-    /// Where such packets arrived before, this much longer: after a pause of the process they may still wait to be read.
+    /// Extra time if unsolicited packets used to arrive, since they may still be queued after a process stall.
     private static let readingTime = Duration.seconds(3)
 
-    /// Reports that members answer this node but that none of their other packets arrive; once for as long as that lasts.
+    /// Warns once per outage if members reply to this node but their unsolicited packets do not arrive.
     ///
-    /// Answers are sent to the source address of the question, everything else to the address that this node advertises. So that
-    /// address is wrong, or a firewall blocks its port.
+    /// Replies go to the request's source address, and all other packets to the advertised address. So the advertised
+    /// address is wrong or its port is firewalled.
     mutating func checkReach() {
         let members = table.living.map { table.entries[$0] }
         let isTold = members.contains { $0.lastLoad.map { time - $0 < Self.unreachedAfter } ?? false }

@@ -1,34 +1,31 @@
-/// What the merge of another member's state has changed.
+/// The changes made by merging another member's state.
 struct MergedChanges: Sendable {
     /// Members whose records changed.
     var slots: [Int] = []
-    /// Decisions that were new.
+    /// Overrides that were new.
     var decisions: [Decision] = []
 }
 
 extension GossipMachine {
-    /// Whether the rest of a record must be read, as far as its head tells.
+    /// Whether a record's head shows that the rest is worth decoding.
     func matters(_ head: MemberRecordHead, from sender: MemberIdentity) -> Bool {
         guard head.identity.name != own.name, let slot = table.slot(of: head.identity.name) else { return true }
         let entry = table.entries[slot]
         guard head.identity.epoch == entry.identity.epoch else { return head.identity.epoch > entry.identity.epoch }
         if head.incarnation != entry.incarnation { return head.incarnation > entry.incarnation }
-        // With the same refutation counter only these matter: a worse state, another accusation of a suspect, a claim that a dead
-        // member is alive, and addresses that a member of an earlier release left out.
+        // With the same incarnation only these matter: a worse state, another accusation of a suspect, a claim that a dead
+        // member is alive, and addresses that an older release left out.
         return !entry.hasAllAddresses || head.state.rawValue > entry.state.rawValue
             || head.state == .suspect && entry.state == .suspect
             || head.state.isLiving && entry.state == .dead && head.identity != sender
     }
 
-    /// Takes in a record about another member.
+    /// Merges a member record.
     ///
-    /// Records are ordered by (epoch, refutation counter, state), so members that have received the same records agree. There is
-    /// one exception: a dead member does not count as alive again because others say so; the member itself is asked.
+    /// `isTransfer` is true if it came in a state transfer, which may be stale.
     ///
-    /// - Parameters:
-    ///   - record: The record.
-    ///   - sender: The member that sent it.
-    ///   - isTransfer: Whether it came in a state transfer, which may be old.
+    /// Records are ordered by (epoch, incarnation, state), so members that receive the same records agree. The one
+    /// exception is that a second-hand record never revives a dead member, which is pinged instead.
     mutating func receive(_ record: MemberRecord, from sender: MemberIdentity, isTransfer: Bool) {
         guard record.identity.name != own.name else {
             if record.isClosed, record.identity == own { hearClosed(from: sender) }
@@ -59,8 +56,8 @@ extension GossipMachine {
         case .dead: takeDead(record, slot, isTransfer: isTransfer)
         case .left:
             guard record.incarnation >= entry.incarnation, entry.state != .left else { return }
-            // An operator had this member forgotten at another node, perhaps one that is cut off; it is alive here, so it is told
-            // and can refute that.
+            // An operator removed this member on another node, perhaps a partitioned one. It is alive here, so notify
+            // it and let it refute.
             if entry.isLiving, isFarewell(record) { return notify(slot, of: record) }
             change(slot, to: record)
             spread(slot)
@@ -71,7 +68,7 @@ extension GossipMachine {
     private mutating func meet(_ record: MemberRecord, isTransfer: Bool) {
         if isForgottenElsewhere(record) { return }
         if table.count >= settings.membersMax {
-            // A living member takes the place of the one that has been gone for longest.
+            // A live member takes the place of the one that has been gone for longest.
             guard record.state.isLiving, let oldest = table.longestGone else { return note(.limitReached("members")) }
             forget(oldest)
         }
@@ -90,7 +87,7 @@ extension GossipMachine {
         }
     }
 
-    /// Takes in a record about a later process of a known member.
+    /// Handles a record with a later epoch for a known member.
     private mutating func replace(_ slot: Int, by record: MemberRecord, isFirstHand: Bool) {
         let entry = table.entries[slot]
         if record.state.isLiving, !entry.isLiving, !isFirstHand { return ask(record, about: entry) }
@@ -149,7 +146,7 @@ extension GossipMachine {
         send(writer, to: table.entries[slot].address)
     }
 
-    /// Has a member pinged that counts as dead here and that others say is alive.
+    /// Schedules a ping to a member that is locally marked dead but that a peer reports as alive.
     private mutating func ask(_ record: MemberRecord, about entry: MemberEntry) {
         guard !entry.isLiving, record.state.isLiving else { return }
         let isLater = record.identity.epoch > entry.identity.epoch
@@ -160,7 +157,7 @@ extension GossipMachine {
         verifications.add(record.identity, at: record.address, now: time)
     }
 
-    /// Replaces a member's record, and does what follows from that.
+    /// Replaces a member's record, updates dependent state and emits the resulting effects.
     mutating func change(_ slot: Int, to record: MemberRecord) {
         let old = table.entries[slot]
         table.update(slot, to: record, now: time)
@@ -190,7 +187,7 @@ extension GossipMachine {
         if !old.isLiving, record.state.isLiving { synchronize(with: slot) }
     }
 
-    /// Forgets a member that is not living.
+    /// Forgets a member that is not live.
     mutating func forget(_ slot: Int) {
         table.forget(slot)
         probes.removeAll { $0.slot == slot }

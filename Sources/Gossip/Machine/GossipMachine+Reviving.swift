@@ -1,12 +1,11 @@
-/// An address at which a node may be alive that does not count as living here.
+/// The address of a seed or former member that may be alive but is not known to be.
 private struct AbsentAddress {
     var address: PeerAddress
     /// The member that was there; nil for a seed.
     var slot: Int?
 }
 
-/// How a cluster recovers from a partition: all dead members and all seeds without a living member are pinged in turn, without
-/// end.
+/// Partition recovery: dead members, and seeds without a live member, are pinged round-robin indefinitely.
 extension GossipMachine {
     /// For how long members that have left are pinged: restarts and upgrades take less.
     private static let returnTime = Duration.seconds(600)
@@ -15,7 +14,7 @@ extension GossipMachine {
 
     /// Pings one of the likely addresses and one of the others.
     ///
-    /// Seeds and members that were alive lately have a rotation of their own. So after a partition it does not matter how many
+    /// Seeds and members that were alive recently have a rotation of their own. So after a partition it does not matter how many
     /// members died on the days before.
     mutating func reviveNext() {
         agenda.revive = time + settings.reviveInterval
@@ -42,11 +41,12 @@ extension GossipMachine {
         if isJoined { connectToSeeds(turn: agenda.reviveCount) }
     }
 
-    /// Absent seeds that are asked over TCP at a time.
+    /// The maximum number of absent seeds contacted over TCP at once.
     private static let connectionsMax = 3
 
-    /// Asks absent seeds over TCP, each in turn: only a connection shows what keeps one from taking part, since packets to a node
-    /// with another key are lost without a word.
+    /// Connects to absent seeds round-robin.
+    ///
+    /// Only TCP reveals why a seed cannot join, since packets sealed with the wrong key are silently dropped.
     private mutating func connectToSeeds(turn: Int) {
         let absent = absentSeeds()
         guard !absent.isEmpty else { return }
@@ -59,7 +59,7 @@ extension GossipMachine {
         }
     }
 
-    /// The seeds' addresses at which no living member is known.
+    /// The seeds' addresses at which no live member is known.
     private func absentSeeds() -> [PeerAddress] {
         seeds.others.filter { address in
             !table.living.contains { table.entries[$0].isAt(address) }

@@ -11,12 +11,11 @@ extension GossipMachine {
     /// This node's own record; while its name is taken, that of the node that has the name.
     var ownRecord: MemberRecord { table.entries[0].record(now: time) }
 
-    /// Times a piece of news is sent: the factor times ceil(log10(N + 1)).
+    /// How often an update is sent: `retransmitFactor * ceil(log10(N + 1))`.
     var newsLimit: Int {
         settings.retransmitFactor * max(1, Logarithm.decimalCeiling(table.living.count + 2))
     }
 
-    /// The next number for a ping.
     mutating func nextSequence() -> UInt64 {
         lastSequence &+= 1
         return lastSequence
@@ -28,15 +27,15 @@ extension GossipMachine {
         effects.append(.send(payload: writer.bytes, to: address))
     }
 
-    /// A member's protocol number (``GossipProtocol``); the first one as long as it has not stated any.
+    /// A member's ``GossipProtocol`` number, or the lowest one until it announces its own.
     func understood(by slot: Int) -> UInt8 { table.entries[slot].protocolNumber ?? GossipProtocol.first }
 
-    /// Adds queued news to a packet for a member, as far as the member understands it.
+    /// Piggybacks the queued updates that a member supports on a packet.
     mutating func tellNews(_ writer: inout PayloadWriter, to slot: Int) {
         news.fill(&writer, limit: newsLimit, for: understood(by: slot))
     }
 
-    /// Queues a member's record as news.
+    /// Queues a member's record for gossip.
     mutating func spread(_ slot: Int) {
         let entry = table.entries[slot]
         if merged != nil, slot > 0 {
@@ -58,13 +57,14 @@ extension GossipMachine {
         return Array(writer.bytes[1...])
     }
 
-    /// Sends a message of this node's own to everybody at once, and again with the next load report; the news queue reaches
-    /// members that missed both.
+    /// Sends a message to all members now and again with the next load report.
+    ///
+    /// The update queue covers members that miss both.
     ///
     /// - Parameters:
-    ///   - message: The message.
-    ///   - isForced: Whether it is sent even if the limit on broadcasts is reached.
-    ///   - number: The lowest protocol number (``GossipProtocol``) of the members that it is sent to.
+    ///   - message: The encoded message.
+    ///   - isForced: Whether to bypass the broadcast rate limit.
+    ///   - number: The minimum ``GossipProtocol`` number of the recipients.
     mutating func broadcast(
         _ message: [UInt8],
         isForced: Bool = false,
@@ -79,7 +79,9 @@ extension GossipMachine {
         if echoes.count < 8 { echoes.append(Echo(message: message, protocolNumber: number)) }
     }
 
-    /// The living members, and the dead ones, which may be alive beyond a partition; a random part of them when there are many.
+    /// The live members and the dead ones, which may be alive across a partition.
+    ///
+    /// A random subset if there are many.
     private mutating func broadcastTargets() -> [Int] {
         var targets = table.living
         if table.count > targets.count + 1 {
@@ -98,7 +100,7 @@ extension GossipMachine {
         broadcast(Self.encoded { $0.member(ownRecord) }, isForced: isForced)
     }
 
-    /// Sends a round of news to a few random members.
+    /// Sends a round of updates to a few random members.
     mutating func sendNewsRound() {
         agenda.news = time + settings.newsInterval
         for slot in randomLiving(settings.newsFanout) where !news.isEmpty {
@@ -108,10 +110,7 @@ extension GossipMachine {
         }
     }
 
-    /// Members to ask for an indirect probe: random ones, those that were heard lately first.
-    ///
-    /// - Parameter excluded: The slot of the member to be probed.
-    /// - Returns: Their slots.
+    /// Picks random member slots for an indirect probe of `excluded`, preferring recently seen members.
     mutating func helpers(except excluded: Int) -> [Int] {
         let drawn = randomLiving(settings.indirectProbes * 3, except: excluded)
         let lately = time - settings.probePeriod * 2
@@ -120,12 +119,7 @@ extension GossipMachine {
         return Array((heard + others).prefix(settings.indirectProbes))
     }
 
-    /// Different living members, drawn at random.
-    ///
-    /// - Parameters:
-    ///   - count: How many, at most.
-    ///   - excluded: A slot to leave out.
-    /// - Returns: Their slots.
+    /// Returns the slots of up to `count` distinct random live members.
     mutating func randomLiving(_ count: Int, except excluded: Int = 0) -> [Int] {
         let living = table.living
         guard living.count > count else { return living.filter { $0 != excluded } }
@@ -139,7 +133,7 @@ extension GossipMachine {
         return drawn
     }
 
-    /// Tells an operator something, at a bounded rate.
+    /// Logs an event, subject to rate limiting.
     mutating func note(_ note: GossipNote) {
         if notes.allow(note, at: time) { effects.append(.note(note)) }
     }

@@ -1,14 +1,14 @@
 /// This node's whole state, for transfers over TCP.
 extension GossipMachine {
-    /// Opinions in one message of a transfer.
+    /// The maximum number of health reports in one state transfer message.
     private static let opinionsPerMessage = 512
 
-    /// This node's state as a payload; what exceeds the limit is left out, the members last.
+    /// Encodes this node's state, truncated to the size limit with priority for member records.
     ///
     /// - Parameters:
-    ///   - kind: Whether it is a request or an answer.
-    ///   - sections: What to include; in a request, also what is wanted in return.
-    ///   - number: The receiver's protocol number (``GossipProtocol``).
+    ///   - kind: The request or response kind.
+    ///   - sections: The sections to include and, in a request, to ask for.
+    ///   - number: The receiver's ``GossipProtocol`` number.
     /// - Returns: The payload.
     mutating func state(_ kind: MessageKind, sections: TransferSections, for number: UInt8) -> [UInt8] {
         var writer = PayloadWriter(limit: settings.transferMax)

@@ -1,17 +1,14 @@
 extension GossipMachine {
-    /// The number of accusations besides the first after which a suspect has only the shortest time to refute: no more than there
-    /// are members that could accuse it.
+    /// The number of confirmations that reduce the suspicion timeout to its minimum, capped at the number of possible
+    /// accusers.
     private var enoughConfirmations: Int {
         let others = table.living.count { table.entries[$0].state == .alive }
         return min(settings.suspicionConfirmations, others)
     }
 
-    /// Accuses a living member, or confirms that others do.
+    /// Marks a live member as suspect at an incarnation, or confirms the suspicion.
     ///
-    /// - Parameters:
-    ///   - slot: The member.
-    ///   - incarnation: The member's refutation counter that the accusation is about.
-    ///   - accuser: The hash of the accuser's name.
+    /// `accuser` is a name hash.
     mutating func accuse(_ slot: Int, incarnation: UInt64, accuser: UInt64) {
         guard slot > 0, table.entries[slot].isLiving, incarnation >= table.entries[slot].incarnation else { return }
         if incarnation == table.entries[slot].incarnation, table.entries[slot].state == .suspect,
@@ -56,7 +53,7 @@ extension GossipMachine {
         }
     }
 
-    /// Declares suspects dead whose time is over, unless they were heard in the meantime.
+    /// Declares suspects dead once their timeout expires, unless they were seen recently.
     mutating func expireSuspicions() {
         while let index = suspicions.firstIndex(where: { $0.deadline <= time }) {
             let suspicion = suspicions.remove(at: index)
@@ -76,11 +73,9 @@ extension GossipMachine {
         }
     }
 
-    /// This node is accused: it refutes that by announcing itself to everybody with a higher refutation counter.
+    /// Refutes an accusation against this node by broadcasting a higher incarnation.
     ///
-    /// - Parameters:
-    ///   - incarnation: The refutation counter that the accusation is about.
-    ///   - accuser: The hash of the accuser's name.
+    /// `accuser` is a name hash.
     mutating func refute(incarnation: UInt64, accuser: UInt64) {
         var record = ownRecord
         record.incarnation = min(max(nextIncarnation, incarnation + 1), PayloadFormat.incarnationMax)
@@ -90,7 +85,7 @@ extension GossipMachine {
         announce()
     }
 
-    /// The refutation counter for this node's next announcement.
+    /// The incarnation for this node's next announcement.
     var nextIncarnation: UInt64 { min(table.entries[0].incarnation + 1, PayloadFormat.incarnationMax) }
 
     /// A member's name by its hash; empty when it is not known.

@@ -1,30 +1,32 @@
 import Base
 
 struct Agenda: Sendable {
-    /// The next probe of the member in turn.
+    /// When the next probe is due.
     var probe = Duration.zero
-    /// The next round of news; nil while there is none.
+    /// When the next round of updates is due, or nil if none are queued.
     var news: Duration?
-    /// The next comparison of digests, and housekeeping.
+    /// When the next digest comparison and housekeeping are due.
     var digest = Duration.zero
-    /// The next pings to dead members and seeds.
+    /// When dead members and seeds are pinged next.
     var revive = Duration.zero
     /// How often dead members and seeds were pinged.
     var reviveCount = 0
-    /// When the next seeds are asked for the cluster's state; nil while the last answers are awaited, and once one has come.
+    /// When the next seeds are contacted.
+    ///
+    /// Nil while awaiting the last responses, and after joining.
     var join: Duration?
-    /// Whether the last attempt to join was with a member that is no seed, which ends a round of attempts.
+    /// Whether the last join attempt used a non-seed member, which ends a round of attempts.
     var isMemberAsked = false
-    /// The wake-up the runner was asked for last.
+    /// The last wake-up time requested from the runner.
     var asked: Duration?
 }
 
 extension GossipMachine {
-    /// A timer this much too late means that the whole process was paused, so missing answers say nothing about the others.
+    /// A timer this late means that the process stalled, so missing acks say nothing about peers.
     private var pauseMin: Duration { settings.probePeriod * 2 }
-    /// A timer this much too late extends all deadlines by the delay.
+    /// A timer this late extends all deadlines by the delay.
     private static let lateMin = Duration.milliseconds(100)
-    /// After a late timer no deadline ends before this time has passed, since answers may still wait to be read.
+    /// The minimum time left on any deadline after a late timer, since responses may still be unread.
     private static let lateGrace = Duration.milliseconds(50)
 
     /// Sets the time to that of an event, and makes up for late timers.
@@ -44,7 +46,7 @@ extension GossipMachine {
         }
     }
 
-    /// Does what is due, says what is to be published, and asks for the next wake-up.
+    /// Runs due work, publishes changes, schedules the next wake-up and returns the effects.
     mutating func finish() -> [GossipEffect] {
         if life == .running {
             runDue()
@@ -114,7 +116,7 @@ extension GossipMachine {
         effects.append(.wake(at: next))
     }
 
-    /// Publishes the decisions and the view, if they have changed.
+    /// Publishes the overrides and the view, if they have changed.
     private mutating func publish() {
         guard life != .idle else { return }
         publishDecisions()

@@ -4,14 +4,14 @@ extension GossipMachine {
     /// The runner reports the end of an exchange within ``GossipSettings/exchangeTimeout``; after this many timeouts without a
     /// report it counts as failed.
     private static let exchangePatience = 3
-    /// A merge that changed more members than this spreads only the sender's record as news: the others know the rest already.
+    /// A merge that changed more members than this spreads only the sender's record for gossip: the others know the rest already.
     private static let mergedMembersMax = 8
 
     /// The contents of a payload that came over TCP, apart from the state that was merged.
     private struct Merge {
         var request: TransferSections?
         var isAnswer = false
-        /// The sender's protocol number; nil where the payload has none, as with a stream probe.
+        /// The sender's protocol number; nil where the payload has none, as with a TCP probe.
         var protocolNumber: UInt8?
         var streamPing: Ping.Target?
         var pathRequest: PathRequest?
@@ -41,9 +41,7 @@ extension GossipMachine {
         return digest
     }
 
-    /// Sends a request over TCP.
-    ///
-    /// - Returns: Its number, nil when too many are under way.
+    /// Sends a request over TCP and returns the exchange ID, or nil if too many are in progress.
     mutating func openExchange(_ purpose: Exchanges.Purpose, to address: PeerAddress, request: [UInt8]) -> UInt64? {
         let deadline = time + settings.exchangeTimeout * Self.exchangePatience
         guard let id = exchanges.open(purpose, to: address, deadline: deadline) else { return nil }
@@ -62,7 +60,7 @@ extension GossipMachine {
         guard let slot = randomLiving(1).first else { return }
         table.entries[slot].opinions.forget(now: time, after: opinionLife)
         if table.entries[slot].isTCPOnly {
-            // Neither news nor digests reach the member over UDP, so it gets the whole state.
+            // Neither updates nor digests reach the member over UDP, so it gets the whole state.
             guard !exchanges.contains(.sync) else { return }
             let request = state(.stateRequest, sections: .all, for: understood(by: slot))
             _ = openExchange(.sync, to: table.entries[slot].address, request: request)
@@ -72,15 +70,15 @@ extension GossipMachine {
         writer.digest(digest(for: slot), isAnswer: false)
         writeCertificateDigest(&writer, for: understood(by: slot))
         tellNews(&writer, to: slot)
-        // Padded, since the answer must not be longer: it may have to hold the record of a node that started later under this
+        // Padded, since the response must not be longer: it may have to hold the record of a node that started later under this
         // node's name.
         writer.pad(to: settings.payloadMax)
         send(writer, to: table.entries[slot].address)
     }
 
-    /// Takes in a living member's digest; a difference that lasts is settled by a transfer.
+    /// Returns whether a live member's digest differs from the local one.
     ///
-    /// - Returns: Whether there is a difference.
+    /// A persistent mismatch starts a state transfer.
     mutating func compare(_ theirs: Digest, of sender: MemberIdentity) -> Bool {
         guard let slot = table.slot(of: sender.name), table.entries[slot].isLiving,
             table.entries[slot].identity == sender
@@ -109,9 +107,7 @@ extension GossipMachine {
         _ = openExchange(.sync, to: table.entries[slot].address, request: request)
     }
 
-    /// Answers a request that came over TCP.
-    ///
-    /// - Returns: The answer, nil when the request is invalid.
+    /// Returns the response to a TCP request, or nil if the request is invalid.
     mutating func answerTransfer(
         _ request: [UInt8],
         from sender: MemberIdentity,
@@ -119,7 +115,7 @@ extension GossipMachine {
         certificates: ([UInt8]) -> [UInt8]?
     ) -> [UInt8]? {
         guard life != .idle else { return nil }
-        // The request comes from this node itself, through a seed's address. The answer shows it that the address is its own;
+        // The request comes from this node itself, through a seed's address. The response shows it that the address is its own;
         // there is nothing to merge.
         guard sender != own else { return state(.stateAnswer, sections: [], for: GossipProtocol.own) }
         guard life == .running else { return state(.stateAnswer, sections: .members, for: GossipProtocol.first) }
@@ -198,9 +194,7 @@ extension GossipMachine {
         }
     }
 
-    /// Takes in a payload that came over TCP.
-    ///
-    /// - Returns: Its contents, nil when it is of another version.
+    /// Merges a TCP payload and returns its other contents, or nil if its version is unsupported.
     private mutating func merge(_ payload: [UInt8], from sender: MemberIdentity) -> Merge? {
         guard var reader = PayloadReader(payload) else { return nil }
         var content = Merge()
@@ -246,8 +240,9 @@ extension GossipMachine {
         return content
     }
 
-    /// Queues what a merge has changed as news, if that is little: the others know most of a big change already, or learn it by
-    /// comparing digests.
+    /// Gossips the changes from a small merge.
+    ///
+    /// Peers already know most of a large change, or learn it by comparing digests.
     private mutating func spreadMerged(from sender: MemberIdentity) {
         guard let changes = merged else { return }
         merged = nil

@@ -25,7 +25,7 @@ struct LinkState: Sendable {
     /// Whether this kind of traffic counts as blocked.
     func isBlocked(_ fault: LinkFault) -> Bool { failures[fault, default: 0] >= fault.failuresMin }
 
-    /// Takes in whether this kind of traffic got through.
+    /// Records whether this type of traffic got through.
     mutating func note(_ fault: LinkFault, passes: Bool) {
         failures[fault] = passes ? nil : min(failures[fault, default: 0] + 1, fault.failuresMin)
     }
@@ -37,22 +37,22 @@ struct LinkCheck: Sendable {
     var epoch: UInt64
     /// When the packets were sent.
     var startedAt: Duration
-    /// The number of the full packet.
+    /// The sequence number of the full-size ping.
     var full: UInt64
-    /// The number of the small packet; nil when there is none.
+    /// The sequence number of the small ping, if one was sent.
     var small: UInt64?
-    /// The numbers of the packets that were answered.
+    /// The acknowledged sequence numbers.
     var answered: Set<UInt64> = []
     /// The TCP exchange, until it has ended; nil also when too many exchanges were in progress.
     var exchange: UInt64?
-    /// Whether the connection brought an answer; nil while that is not known.
+    /// Whether the TCP probe succeeded, or nil if not yet known.
     var isStreamAnswered: Bool?
 
-    /// The timeout for the answers to packets.
+    /// The timeout for UDP acks.
     private static let packetPatience = Duration.seconds(1)
 
     var isFullAnswered: Bool { answered.contains(full) }
-    /// Whether the small packet was answered; nil when there is none.
+    /// Whether the small packet was acknowledged; nil when there is none.
     var isSmallAnswered: Bool? { small.map(answered.contains) }
 
     /// Whether there is nothing more to wait for.
@@ -62,28 +62,28 @@ struct LinkCheck: Sendable {
     }
 }
 
-/// A ping to a member at another of its addresses than the one in use.
+/// A ping to one of a member's alternate addresses.
 struct Detour: Sendable {
     var slot: Int
     var epoch: UInt64
     var address: PeerAddress
-    /// The ping's number, which the answer repeats.
+    /// The sequence number, echoed in the ack.
     var sequence: UInt64
 }
 
-/// The checks of the links to the members, and what they have found.
+/// The running link checks and their findings.
 struct Links: Sendable {
     private static let detoursMax = 64
     var checks: [LinkCheck] = []
-    /// When the last one began.
+    /// When the last check started.
     var checkedAt: Duration?
-    /// Faults that the operator was told of and that have not ended, each with the member that it was reported for.
+    /// Ongoing failures that have been logged, each with the member that it was logged for.
     var told: [LinkFault: MemberIdentity] = [:]
-    /// Members that the operator was told are parted from this node.
+    /// Members that have been logged as partitioned from this node.
     var parted: Set<MemberIdentity> = []
     /// When a member last reported that it cannot connect to this node.
     var closedAt: Duration?
-    /// Since when packets that members send on their own do not reach this node, though their answers do.
+    /// When unsolicited packets stopped reaching this node, though replies still do.
     var unreachedSince: Duration?
     /// The latest pings to addresses that are not in use.
     private var detours: [Detour] = []
@@ -94,7 +94,7 @@ struct Links: Sendable {
         detours.append(detour)
     }
 
-    /// Removes and returns the ping to another address that a member has answered.
+    /// Removes and returns the ping to another address that a member has acknowledged.
     mutating func takeDetour(_ sequence: UInt64, of slot: Int) -> Detour? {
         detours.firstIndex { $0.sequence == sequence && $0.slot == slot }.map { detours.remove(at: $0) }
     }

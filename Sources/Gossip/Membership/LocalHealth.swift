@@ -1,14 +1,12 @@
 /// How far this node trusts its own failure detection: Lifeguard's local health multiplier (Dadgar and others, 2018).
 ///
 /// A node that is slow, starved or cut off sees everybody else fail. Each sign of that raises the multiplier, which makes
-/// its probes rarer and more patient; each success lowers it.
+/// its probes rarer and its timeouts longer; each success lowers it.
 struct LocalHealth: Sendable, Equatable {
     private let max: Int
     private var score = 0
 
-    /// A healthy node.
-    ///
-    /// - Parameter max: The worst multiplier, at least 1.
+    /// Creates a healthy state whose multiplier is capped at `max`.
     init(max: Int) {
         self.max = Swift.max(1, max)
     }
@@ -21,9 +19,7 @@ struct LocalHealth: Sendable, Equatable {
         if score > 0 { score -= 1 }
     }
 
-    /// Something failed that may be this node's fault: a probe, a send, a missing nack, an accusation.
-    ///
-    /// - Parameter count: How often.
+    /// Records `count` failures that may be this node's fault: a failed probe or send, a missing nack or an accusation.
     mutating func fail(_ count: Int = 1) {
         score = Swift.min(max - 1, score + Swift.max(0, count))
     }

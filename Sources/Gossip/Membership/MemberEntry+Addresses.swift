@@ -1,8 +1,8 @@
 extension MemberEntry {
-    /// All addresses that the member advertises, first the one that members of earlier releases use.
+    /// All addresses that the member advertises, first the one that older releases use.
     var addresses: [PeerAddress] { [advertised] + others.filter { !$0.isSamePlace(as: advertised) } }
 
-    /// Whether ``others`` comes from the same announcement as the rest of the record.
+    /// Whether ``alternateAddresses`` comes from the same announcement as the rest of the record.
     var hasAllAddresses: Bool { othersToldAt == incarnation }
 
     func isAt(_ address: PeerAddress) -> Bool {
@@ -15,10 +15,10 @@ extension MemberEntry {
         return reachable.isEmpty ? advertised : reachable[turn % reachable.count]
     }
 
-    /// Takes in the addresses of a record with the member's present epoch.
+    /// Updates the addresses from a record with the member's current epoch.
     ///
-    /// The address in use stays as long as the member advertises it. If the record lacks the other addresses, the known ones stay
-    /// too: they are likely right, and the member itself will announce them.
+    /// The active address is kept while the member advertises it. If the record omits the alternate addresses, the
+    /// known ones are kept: they are probably right, and the member will announce them.
     mutating func use(addressesOf record: MemberRecord, versions: IPVersions) {
         advertised = record.address
         if let told = record.others {

@@ -1,57 +1,56 @@
 import Base
 
-/// All that is known of one member: its record, and what only this node has found out.
+/// A member's replicated record together with this node's local observations.
 struct MemberEntry: Sendable {
     var identity: MemberIdentity
     let nameHash: UInt64
-    /// Its refutation counter.
     var incarnation: UInt64
     var state: MemberState
-    /// Where this node sends to it: one of the addresses that it advertises.
+    /// The advertised address that this node currently sends to.
     var address: PeerAddress
     var advertised: PeerAddress
     var others: [PeerAddress] = []
-    /// The refutation counter of the record that had ``others``; nil when none had.
+    /// The incarnation of the record that supplied ``alternateAddresses``, if any.
     var othersToldAt: UInt64?
-    /// The facts that it announces about itself.
     var facts: NodeFacts
-    /// Its protocol number (``GossipProtocol``); nil until it has stated one itself.
+    /// The member's ``GossipProtocol`` number, or nil until it announces one.
     var protocolNumber: UInt8?
     var isTCPOnly = false
-    /// When it entered its state.
+    /// When the member entered its current state.
     var since: Duration
     /// The hash of the accuser's name, while suspect or dead.
     var accuser: UInt64 = 0
-    /// When a packet, or an answer over TCP, last came from it.
+    /// When the last UDP packet or TCP response arrived from the member.
     var lastHeard: Duration?
-    /// When it last counted as living; nil while it does, and for members that never did at this node.
+    /// When the member was last live.
+    ///
+    /// Nil while it is live, or if this node never saw it live.
     var lastLived: Duration?
-    /// When a UDP packet last came directly from it, which also shows that UDP from it reaches this node.
+    /// When the last direct UDP packet arrived from the member, which proves that UDP works in this direction.
     var lastPacket: Duration?
-    /// When load last came directly from it; a member that stops sending it is probed at once.
+    /// When the last direct load report arrived.
+    ///
+    /// A member that stops sending them is probed immediately.
     var lastLoad: Duration?
     /// The tick of the last load accepted.
     var loadSequence: UInt64?
-    /// Hashes of the bucket uses that it sent in that tick.
+    /// Hashes of the bucket usage received in that tick.
     ///
-    /// Uses are added up, so copies that come through relays must be recognized.
+    /// Usage is additive, so relayed duplicates must be detected.
     var bucketUsesHeard: [UInt64] = []
-    /// The earliest time to send it again what others say about it.
+    /// The earliest time to resend the member an accusation against it.
     var nextAccusation = Duration.zero
-    /// Which kinds of traffic get through to it.
+    /// Which types of traffic reach the member.
     var link = LinkState()
     var opinions = OpinionTable()
-    /// Its part of the table's digest.
+    /// This entry's contribution to the table's digest.
     var digestPart: UInt64 = 0
     /// Whether the slot is free, since the member was forgotten.
     var isForgotten = false
 
-    /// An entry made from a record.
+    /// Creates an entry from a record.
     ///
-    /// - Parameters:
-    ///   - record: What is said of the member.
-    ///   - now: The monotonic time.
-    ///   - versions: The IP versions that this node can send to.
+    /// `versions` are the IP versions that this node can send to.
     init(_ record: MemberRecord, now: Duration, versions: IPVersions) {
         identity = record.identity
         nameHash = Mixing.hash(record.identity.name)
@@ -83,13 +82,13 @@ struct MemberEntry: Sendable {
 
     var target: Ping.Target { Ping.Target(nameHash: nameHash, epoch: identity.epoch) }
 
-    /// Whether anything came from it at this moment or later, over UDP or TCP.
+    /// Whether the member was seen over UDP or TCP at or after the given time.
     func isHeard(since moment: Duration) -> Bool {
         guard let lastHeard else { return false }
         return lastHeard >= moment
     }
 
-    /// Whether a UDP packet came directly from it at this moment or later.
+    /// Whether a direct UDP packet arrived from the member at or after the given time.
     func isHeardByPacket(since moment: Duration) -> Bool {
         guard let lastPacket else { return false }
         return lastPacket >= moment

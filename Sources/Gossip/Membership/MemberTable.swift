@@ -2,39 +2,37 @@ import Base
 
 /// The members, each in a slot that it keeps as long as it is remembered; slot 0 is the node itself.
 struct MemberTable: Sendable {
-    /// What the table knows about the sender of a packet.
+    /// The membership status of a packet's sender.
     enum Standing: Sendable, Equatable {
         /// No member has the name.
         case unknown
         case living(Int)
-        /// It is dead or has left.
+        /// The sender is dead or has left.
         case gone(Int)
-        /// A later process has its name.
+        /// The sender's epoch is older than the known one.
         case outdated(Int)
-        /// It is a later process than the one that is known.
+        /// The sender's epoch is newer than the known one.
         case newer
     }
 
-    /// By slot; a forgotten member's slot is free for another.
+    /// The entries, indexed by slot.
+    ///
+    /// Slots of purged members are reused.
     var entries: [MemberEntry]
-    /// Slots of the living members, without the node's own.
+    /// Slots of the live members, without the node's own.
     private(set) var living: [Int] = []
     /// Changes whenever ``living`` does.
     private(set) var livingVersion: UInt64 = 0
     /// A hash over all records that does not depend on their order; a suspect counts as alive.
     private(set) var digest: UInt64 = 0
-    /// Slots by name, in order.
+    /// The slots, sorted by member name.
     private(set) var sorted: [Int] = [0]
     private var slots: [String: Int]
     private var free: [Int] = []
     /// The IP versions that this node can send to.
     let versions: IPVersions
 
-    /// A table of one: the node itself.
-    ///
-    /// - Parameters:
-    ///   - own: The node's record.
-    ///   - versions: The IP versions that the node can send to.
+    /// Creates a table that contains only this node.
     init(own: MemberRecord, versions: IPVersions) {
         self.versions = versions
         entries = [MemberEntry(own, now: .zero, versions: versions)]
@@ -43,17 +41,16 @@ struct MemberTable: Sendable {
         refresh(0)
     }
 
-    /// Members remembered, the node itself included.
+    /// The number of known members, including this node.
     var count: Int { sorted.count }
 
-    /// The lowest protocol number of this node and all living members; see ``GossipProtocol``.
+    /// The lowest protocol number of this node and all live members; see ``GossipProtocol``.
     var commonProtocol: UInt8 {
         living.reduce(GossipProtocol.own) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
     }
 
     func slot(of name: String) -> Int? { slots[name] }
 
-    /// What the table knows about the sender of a packet, by the identity in it.
     func standing(of sender: MemberIdentity) -> Standing {
         guard let slot = slots[sender.name] else { return .unknown }
         let epoch = entries[slot].identity.epoch
@@ -68,12 +65,7 @@ struct MemberTable: Sendable {
         sorted.first { entries[$0].nameHash == hash }
     }
 
-    /// Adds a member whose name is not in the table.
-    ///
-    /// - Parameters:
-    ///   - record: The member's record.
-    ///   - now: The monotonic time.
-    /// - Returns: Its slot.
+    /// Adds a member with a new name and returns its slot.
     mutating func add(_ record: MemberRecord, now: Duration) -> Int {
         let entry = MemberEntry(record, now: now, versions: versions)
         let slot: Int
@@ -90,12 +82,9 @@ struct MemberTable: Sendable {
         return slot
     }
 
-    /// Replaces a member's record; if it is about a later process, what was known of the earlier one is forgotten.
+    /// Replaces a member's record.
     ///
-    /// - Parameters:
-    ///   - slot: The member's slot; its name stays.
-    ///   - record: Its new record.
-    ///   - now: The monotonic time.
+    /// A new epoch discards all state from the previous one.
     mutating func update(_ slot: Int, to record: MemberRecord, now: Duration) {
         let old = entries[slot]
         if old.identity.epoch != record.identity.epoch {
@@ -116,9 +105,7 @@ struct MemberTable: Sendable {
         refresh(slot)
     }
 
-    /// Forgets a member.
-    ///
-    /// - Parameter slot: Its slot, never the node's own.
+    /// Removes a member other than this node.
     mutating func forget(_ slot: Int) {
         guard slot > 0, !entries[slot].isForgotten else { return }
         let name = entries[slot].identity.name
@@ -138,7 +125,7 @@ struct MemberTable: Sendable {
     /// The member that has been dead or gone for longest.
     var longestGone: Int? { gone.filter { $0 > 0 }.min { entries[$0].since < entries[$1].since } }
 
-    /// Brings the digest and the list of the living up to date.
+    /// Updates the digest and the list of live members.
     private mutating func refresh(_ slot: Int) {
         let entry = entries[slot]
         let phase: UInt64 = entry.state == .dead ? 1 : entry.state == .left ? 2 : 0

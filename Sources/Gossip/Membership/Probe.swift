@@ -1,12 +1,16 @@
-/// A probe of one member that waits for an answer.
+/// A probe of one member that waits for a response.
 struct Probe: Sendable {
     /// The stages of a probe, each tried when the one before has timed out.
     enum Stage: Sendable, Equatable {
-        /// The answer to a ping. Can become indirect or stream.
+        /// Waiting for the ack to a direct ping.
+        ///
+        /// Followed by `indirect` or `stream`.
         case direct
-        /// The answers of the members that were asked to ping on this node's behalf. Can become stream.
+        /// Waiting for the members that ping on this node's behalf.
+        ///
+        /// Followed by `stream`.
         case indirect
-        /// The answer to a stream probe over TCP; the last attempt.
+        /// Waiting for the TCP probe, the last attempt.
         case stream
     }
 
@@ -14,33 +18,33 @@ struct Probe: Sendable {
     var slot: Int
     /// The epoch of that member.
     var epoch: UInt64
-    /// The number of the ping, which answers repeat.
+    /// The sequence number, echoed in acks.
     var sequence: UInt64
     var sentAt: Duration
     var deadline: Duration
     var stage = Stage.direct
     /// The number of members that were asked to ping.
     var helpers = 0
-    /// How many of them reported that they had no answer.
+    /// The number of indirect probers that got no ack.
     var nacks = 0
-    /// The TCP exchange of the stream probe.
+    /// The TCP exchange of the TCP probe.
     var exchange: UInt64?
 }
 
 /// A ping sent for another member.
 struct RelayedProbe: Sendable {
-    /// The number of this node's ping, which the probed member's answer repeats.
+    /// The sequence number of this node's ping to the target.
     var sequence: UInt64
     var slot: Int
-    /// The number of the requesting member's probe, for the answer to it.
+    /// The requester's sequence number, echoed in the response to it.
     var originalSequence: UInt64
     var requester: PeerAddress
-    /// Whether the requesting member is known at that address, so that the answer may be longer than the request.
+    /// Whether the requesting member is known at that address, so that the response may be longer than the request.
     var isPlaceKnown: Bool
-    /// When to report that there was no answer.
+    /// When to send a nack.
     var nackAt: Duration
-    /// Whether that was reported.
+    /// Whether the nack was sent.
     var isNacked = false
-    /// When to forget it.
+    /// When the probe is discarded.
     var deadline: Duration
 }

@@ -7,13 +7,7 @@ struct ProbeOrder: Sendable {
     private var cursor = 0
     private var version: UInt64?
 
-    /// Finds the next member that needs a probe; looks at each member once at most.
-    ///
-    /// - Parameters:
-    ///   - table: The members.
-    ///   - random: The source of the order.
-    ///   - isWanted: Whether a living member needs a probe.
-    /// - Returns: Its slot, nil when none needs one.
+    /// Returns the slot of the next live member that satisfies `isWanted`, visiting each member at most once.
     mutating func next(
         in table: MemberTable,
         using random: inout SeededGenerator,

@@ -1,4 +1,4 @@
-/// The last round trips of direct probes, and the wait for an answer that follows from them.
+/// Derives the ack timeout from the round-trip times of recent direct probes.
 struct RoundTrips: Sendable {
     private static let capacity = 100
     private let range: ClosedRange<Duration>
@@ -6,14 +6,11 @@ struct RoundTrips: Sendable {
     private var next = 0
     private var cached: Duration?
 
-    /// No round trips yet.
-    ///
-    /// - Parameter range: The shortest and the longest wait.
+    /// Creates an estimator whose timeout is clamped to `range`.
     init(range: ClosedRange<Duration>) {
         self.range = range
     }
 
-    /// Takes in a round trip.
     mutating func record(_ sample: Duration) {
         guard sample >= .zero else { return }
         cached = nil
@@ -25,9 +22,9 @@ struct RoundTrips: Sendable {
         }
     }
 
-    /// Three times the 99th percentile within the range; the longest wait before there is a round trip.
+    /// Three times the 99th percentile RTT, clamped to the range, or the maximum if there are no samples.
     ///
-    /// Of a hundred samples the 99th percentile is the second longest.
+    /// With 100 samples, the 99th percentile is the second largest.
     mutating func timeout() -> Duration {
         if let cached { return cached }
         guard !samples.isEmpty else { return range.upperBound }

@@ -2,13 +2,13 @@
 struct Suspicion: Sendable {
     let slot: Int
     let epoch: UInt64
-    /// The refutation counter that was accused.
+    /// The suspected incarnation.
     var incarnation: UInt64
     /// When the first accusation came.
     var startedAt: Duration
     /// Hashes of the accusers' names.
     private(set) var accusers: [UInt64]
-    /// When the suspect is given up.
+    /// When the suspect is declared dead.
     var deadline = Duration.zero
 
     init(slot: Int, epoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
@@ -19,25 +19,22 @@ struct Suspicion: Sendable {
         accusers = [accuser]
     }
 
-    /// Takes in another accusation.
+    /// Adds an accuser's name hash.
     ///
-    /// - Parameters:
-    ///   - accuser: The hash of the accuser's name.
-    ///   - max: The number of accusers besides the first that make a difference.
-    /// - Returns: Whether it makes a difference: this member has not accused before, and fewer than `max` have.
+    /// Returns false for a duplicate, or if there are already `max` confirmations.
     mutating func confirm(by accuser: UInt64, max: Int) -> Bool {
         guard accusers.count <= max, !accusers.contains(accuser) else { return false }
         accusers.append(accuser)
         return true
     }
 
-    /// How long a suspect has: max - (max - min) * log(C + 1) / log(K + 1).
+    /// The suspicion timeout: max - (max - min) * log(C + 1) / log(K + 1).
     ///
     /// - Parameters:
-    ///   - confirmations: Accusations besides the first, C.
-    ///   - enough: Confirmations that bring it to the shortest, K; when nobody could confirm it is the shortest at once.
-    ///   - range: The shortest and the longest.
-    /// - Returns: The time from the first accusation on.
+    ///   - confirmations: C, the number of accusations after the first.
+    ///   - enough: K, the number of confirmations that yield the minimum. Zero yields it immediately.
+    ///   - range: The minimum and maximum timeout.
+    /// - Returns: The timeout, measured from the first accusation.
     static func timeout(confirmations: Int, enough: Int, range: ClosedRange<Duration>) -> Duration {
         guard enough > 0 else { return range.lowerBound }
         let share = Logarithm.binary(confirmations + 1) / Logarithm.binary(enough + 1)

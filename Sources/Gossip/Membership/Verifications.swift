@@ -1,4 +1,6 @@
-/// Members that others say are alive and that count as dead here: they are pinged a few times, and only their own answers count.
+/// Members that are locally marked dead but reported alive by peers.
+///
+/// Each is pinged a few times, and only a direct ack revives it.
 struct Verifications: Sendable {
     struct Item: Sendable {
         /// The member that is said to be alive.
@@ -32,12 +34,7 @@ struct Verifications: Sendable {
         items.append(Item(identity: identity, address: address, dueAt: dueAt))
     }
 
-    /// Returns the members whose next ping is due; each is pinged a few times, with pauses.
-    ///
-    /// - Parameters:
-    ///   - now: The monotonic time.
-    ///   - isNeeded: Whether a member still has to be pinged.
-    /// - Returns: The members to ping now.
+    /// Returns the members whose next ping is due, dropping those that are out of attempts or fail `isNeeded`.
     mutating func takeDue(now: Duration, where isNeeded: (Item) -> Bool) -> [Item] {
         items.removeAll { $0.tries >= Self.triesMax && $0.dueAt <= now || !isNeeded($0) }
         var taken: [Item] = []

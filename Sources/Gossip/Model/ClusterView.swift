@@ -1,25 +1,23 @@
-/// The cluster as one node sees it at one moment; immutable, published whole.
+/// An immutable snapshot of the cluster as one node sees it.
 package struct ClusterView: Sendable, Equatable {
     package struct Member: Sendable, Equatable {
         package var identity: MemberIdentity
         package var state: MemberState
-        /// The first address that it advertises for gossip.
+        /// The member's primary gossip address.
         package var address: PeerAddress
         package var otherAddresses: [PeerAddress]
-        /// The facts that it announces about itself.
         package var facts: NodeFacts
-        /// Whether only TCP reaches it: UDP seems to be blocked.
+        /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
         package var isTCPOnly: Bool
-        /// Whether neither UDP nor TCP passes between it and this node, though others reach it.
+        /// Whether this node cannot reach the member over UDP or TCP, though other members can.
         package var isParted: Bool
-        /// What does not pass to it, though other traffic does.
+        /// The types of traffic that do not reach the member.
         package var blocked: [LinkFault]
-        /// Its protocol number (``GossipProtocol``); nil until it has stated one itself.
+        /// The member's ``GossipProtocol`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
-        /// The monotonic time at which it was found dead or had left; nil while it lives.
+        /// The monotonic time at which the member died or left, or nil while it is live.
         package var goneSince: Duration?
 
-        /// Gathers what is known of a member.
         package init(
             identity: MemberIdentity,
             state: MemberState,
@@ -44,19 +42,19 @@ package struct ClusterView: Sendable, Equatable {
             self.goneSince = goneSince
         }
 
-        /// Whether it counts as living: alive, or suspected and not yet given up.
+        /// Whether the member is alive or suspect.
         package var isLiving: Bool { state == .alive || state == .suspect }
     }
 
     /// The node whose view this is.
     package var own: MemberIdentity
-    /// Every member that is remembered, the node itself included, sorted by identity; one for each name.
+    /// All known members, including this node, one per name and sorted by identity.
     ///
-    /// Those that are about to be forgotten are not here.
+    /// Members about to be purged are omitted.
     package var members: [Member]
-    /// The decisions in force, sorted by subject; those taken back or expired are not here.
+    /// The active overrides, sorted by subject.
     package var decisions: [Decision]
-    /// The lowest protocol number of the node and all living members; see ``GossipProtocol``.
+    /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
     package var commonProtocol: UInt8
 
     package init(
@@ -71,6 +69,6 @@ package struct ClusterView: Sendable, Equatable {
         self.commonProtocol = commonProtocol
     }
 
-    /// The living members, the node itself included.
+    /// The live members, the node itself included.
     package var living: [Member] { members.filter(\.isLiving) }
 }

@@ -1,25 +1,28 @@
-/// Numbers for the features of the gossip protocol: a member that states a number supports it and all below it.
+/// Gossip protocol versions, each of which includes all features of the lower ones.
 ///
-/// A member sends its number with its load and with each transfer, in a field that earlier releases do not read. A new kind of
-/// message takes the next number here. Earlier releases skip it, so whoever needs everybody to act on it first asks for
+/// A member sends its number with its load and with each transfer, in a field that older releases ignore. A new message
+/// kind takes the next number. Older releases skip such messages, so a feature that needs every member must check
 /// ``ClusterView/commonProtocol``.
 package enum GossipProtocol {
-    /// Messages 0 to 14; also holds for members that state no number.
+    /// Message kinds 0 to 14.
+    ///
+    /// Assumed for members that announce no number.
     package static let first: UInt8 = 1
-    /// The number of this release: 2 adds the number itself, 3 the question which members one reaches, 4 the backends that
-    /// operators added and removed, 5 the question what a host name resolves to, 6 the sharing of certificates, and questions
-    /// between the members' programs, 7 such questions with a topic.
+    /// This release's protocol number.
+    ///
+    /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
+    /// certificate sharing and peer queries, and 7 peer queries with a topic.
     package static let own: UInt8 = 7
-    /// From this number on a member answers which members it reaches.
+    /// The first version that supports connectivity surveys.
     static let paths: UInt8 = 3
-    /// From this number on a member supports ``Decision/Kind/addition``, and is sent them.
+    /// The first version that supports ``BackendOverride/Kind/addition``.
     package static let additions: UInt8 = 4
-    /// From this number on a member answers what names of backends resolve to.
+    /// The first version that supports peer DNS lookups.
     static let names: UInt8 = 5
-    /// From this number on a member's program answers another's: see ``Inquiry``.
+    /// The first version that supports ``PeerQuery``.
     package static let inquiries: UInt8 = 6
-    /// From this number on a member can share certificates.
+    /// The first version that supports certificate sharing.
     package static let certificates: UInt8 = 6
-    /// From this number on a member's program answers questions that begin with a topic, such as those about bans.
+    /// The first version that supports peer queries with a topic, such as bans.
     package static let topics: UInt8 = 7
 }

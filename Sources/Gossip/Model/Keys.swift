@@ -24,7 +24,7 @@ package struct PoolKey: Hashable, Sendable, Comparable {
     package static func < (one: PoolKey, other: PoolKey) -> Bool { one.rawValue < other.rawValue }
 }
 
-/// Identifies a client of one limit in packets: 64 bits of a hash of the limit's owner and of what tells the client from others.
+/// Identifies a client of one limit in packets: a 64-bit hash of the limit's owner and the client key.
 package struct CountedKey: Hashable, Sendable {
     package var rawValue: UInt64
 
@@ -33,7 +33,7 @@ package struct CountedKey: Hashable, Sendable {
     }
 }
 
-/// Identifies a bucket of a rate limit in packets: 64 bits of a hash of the limit's owner and of what the bucket is for.
+/// Identifies a rate limit bucket in packets: a 64-bit hash of the limit's owner and the bucket's key.
 package struct BucketKey: Hashable, Sendable {
     package var rawValue: UInt64
 

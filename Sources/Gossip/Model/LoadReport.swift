@@ -1,12 +1,12 @@
-/// What a member is serving, in absolute numbers, so that a lost, duplicated or late report does no lasting harm.
+/// A member's current load, in absolute numbers so that a lost, duplicated or late report does no lasting harm.
 ///
-/// The node's own report contains every backend and pool. A report received from another member contains those that changed, and
-/// a part of the others, such that each is repeated within a second.
+/// The local report covers every backend and pool. A received report has the changed values and a share of the others,
+/// so that each is repeated within a second.
 package struct LoadReport: Sendable, Equatable {
-    /// What one backend is serving for the member.
+    /// The member's in-flight count for one backend.
     package struct BackendCount: Sendable, Equatable {
         package var key: BackendKey
-        /// Exchanges, TCP connections or UDP sessions in flight there for this member alone.
+        /// This member's in-flight exchanges, TCP connections or UDP sessions.
         package var inFlight: UInt32
 
         package init(key: BackendKey, inFlight: UInt32) {
@@ -15,10 +15,10 @@ package struct LoadReport: Sendable, Equatable {
         }
     }
 
-    /// How much new work comes to one pool at the member.
+    /// The member's arrival rate for one pool.
     package struct PoolRate: Sendable, Equatable {
         package var key: PoolKey
-        /// Decisions a second, in thousandths.
+        /// Backend selections per second, in thousandths.
         package var milliPerSecond: UInt32
 
         package init(key: PoolKey, milliPerSecond: UInt32) {
@@ -27,7 +27,7 @@ package struct LoadReport: Sendable, Equatable {
         }
     }
 
-    /// What the member took out of one bucket of a rate limit since its last report.
+    /// The member's consumption from one rate limit bucket since its last report.
     package struct BucketUse: Sendable, Equatable {
         package var key: BucketKey
         /// The time in which the bucket refills by that amount, in microseconds.
@@ -39,15 +39,15 @@ package struct LoadReport: Sendable, Equatable {
         }
     }
 
-    /// How many connections one client has at the member, where a limit counts them.
+    /// One client's connection count at the member, for connection limits.
     package struct ClientCount: Sendable, Equatable {
         package var key: CountedKey
-        /// Its connections at this member alone, up to ``countMax``.
+        /// The client's connections at this member, capped at ``countMax``.
         package var count: UInt32
-        /// Whether the member asks the others for theirs.
+        /// Whether the member requests the other members' counts.
         package var asks: Bool
 
-        /// The highest count that packets have: more than any limit.
+        /// The highest count on the wire, which exceeds any limit.
         package static let countMax: UInt32 = 1 << 24
 
         package init(key: CountedKey, count: UInt32, asks: Bool) {
@@ -57,7 +57,7 @@ package struct LoadReport: Sendable, Equatable {
         }
     }
 
-    /// For how long a member goes on naming a backend that it no longer has, at least, while its packets arrive.
+    /// The minimum time for which a reachable member keeps reporting a backend after removing it.
     package static let farewellTime = Duration.milliseconds(800) * (RollingTable.farewellsMax - 1)
 
     /// In-flight counts by backend.
@@ -67,12 +67,17 @@ package struct LoadReport: Sendable, Equatable {
     package var inFlight: UInt32
     /// Client connections open at the member that came from sockets which the instances of its host share.
     package var connections: UInt32
-    /// One more than the client connections that the member has accepted from such sockets since it began, modulo 2^32
-    /// without 0; 0 when it accepts from none.
+    /// One plus the total connections accepted from shared sockets, modulo 2^32 and skipping 0.
+    ///
+    /// Zero if the member accepts from none.
     package var accepted: UInt32
-    /// Uses by bucket; unlike the other numbers these are increments, so each is sent once.
+    /// Usage per bucket.
+    ///
+    /// Unlike the other values these are deltas, so each is sent once.
     package var bucketUses: [BucketUse] = []
-    /// Clients that the others have to know of; a report received from another member has 0 for those that matter no more.
+    /// The client counts that peers need.
+    ///
+    /// In a received report, 0 marks a client that is no longer relevant.
     package var clientCounts: [ClientCount] = []
 
     package init(

@@ -7,25 +7,23 @@ package struct MemberIdentity: Hashable, Sendable, Comparable {
     /// When the process began, in milliseconds since 1970.
     package var epoch: UInt64
 
-    /// A member of this name that began at this moment.
     package init(name: String, epoch: UInt64) {
         self.name = name
         self.epoch = epoch
     }
 
-    /// By name, then the older first.
+    /// Orders by name, then by epoch.
     package static func < (one: MemberIdentity, other: MemberIdentity) -> Bool {
         one.name == other.name ? one.epoch < other.epoch : one.name < other.name
     }
 }
 
-/// How two living nodes of one name find out which of them has had it for longer.
+/// Resolves a name conflict between two live nodes in favour of the older one.
 ///
-/// The other members prefer the latest epoch of a name. So the older node takes the name back with an epoch shortly after that of
-/// the newcomer, which recognizes it by that epoch. Epochs of nodes that take a name back are multiples of 8, and no others are:
-/// otherwise the older node would take a newcomer that began soon after it for a node that was there before. A process of release
-/// `a74541a` may begin with any epoch, so when such a process is the newcomer, the older node may still be mistaken in one of
-/// eight cases.
+/// Members prefer the latest epoch of a name, so the older node reclaims it with an epoch just after the newcomer's.
+/// Only reclaiming epochs are multiples of 8. Otherwise the older node could mistake a newcomer that started soon after
+/// it for an incumbent. Release `a74541a` may start with any epoch, so with such a newcomer this mistake still happens
+/// one time in eight.
 extension MemberIdentity {
     private static let mark: UInt64 = 8
     /// The number of epochs that a node may choose from: two nodes that take one name back at the same time need different ones.

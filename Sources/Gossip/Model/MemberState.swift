@@ -1,12 +1,20 @@
-/// What is known of whether a member lives (SWIM, Das and others, 2002).
+/// A member's liveness state (SWIM, Das et al., 2002).
 package enum MemberState: UInt8, Sendable, Hashable, CaseIterable {
-    /// It answers. Can become suspect or left; its own announcements confirm the state.
+    /// The member responds.
+    ///
+    /// It can become suspect or left.
     case alive = 0
-    /// A member had no answer from it. Can become alive, when it refutes that, or dead, when the time for that is over.
+    /// A probe failed.
+    ///
+    /// The member becomes alive if it refutes the suspicion in time, and dead otherwise.
     case suspect = 1
-    /// It did not answer for long enough. Can become alive only by a packet of its own.
+    /// The suspicion timed out.
+    ///
+    /// Only a packet from the member itself revives it.
     case dead = 2
-    /// It announced that it left. Can become alive only by a packet of its own.
+    /// The member announced its departure.
+    ///
+    /// Only a packet from the member itself revives it.
     case left = 3
 
     /// The state's name in the admin API.

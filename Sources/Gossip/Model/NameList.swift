@@ -1,4 +1,4 @@
-/// What a member found out of where backends are: by its name servers, or at a URL.
+/// A member's service discovery result, from DNS or a URL.
 package struct NameList: Sendable, Equatable {
     package struct Question: Sendable, Hashable {
         /// The type of the records that are wanted.
@@ -6,11 +6,10 @@ package struct NameList: Sendable, Equatable {
             case addresses = 0
             /// The hosts and ports of a service, from SRV records (RFC 2782).
             case services = 1
-            /// A list of backends at a URL; members that do not know this question leave it out of their answer.
+            /// A list of backends at a URL; members that do not know this question leave it out of their response.
             case backends = 2
         }
 
-        /// The records that are wanted.
         package var kind: Kind
         /// The name, at most 255 bytes.
         package var name: String
@@ -41,16 +40,15 @@ package struct NameList: Sendable, Equatable {
         }
     }
 
-    /// Time since the name server or the URL said so.
+    /// The time since the result was fetched.
     package var age: Duration
     /// The addresses of a host, each 4 or 16 bytes in network order.
     package var addresses: [[UInt8]]
     /// The service's hosts and ports.
     package var services: [Service]
-    /// The text of a list of backends.
+    /// The raw backend list fetched from a URL.
     package var text: [UInt8]
 
-    /// A list that was found this long ago.
     package init(age: Duration, addresses: [[UInt8]] = [], services: [Service] = [], text: [UInt8] = []) {
         self.age = age
         self.addresses = addresses

@@ -1,16 +1,16 @@
-/// What a member announces about itself besides its state; replicated with its membership record.
+/// The metadata that a member announces about itself, replicated with its member record.
 package struct NodeFacts: Sendable, Hashable {
-    /// The name of its host, at most 255 bytes; instances of one host say the same.
+    /// The host name, at most 255 bytes, shared by all instances on the host.
     package var host: String
-    /// Its number among the instances of its host, from 1; 0 when it was started without one.
+    /// The 1-based instance number on the host, or 0 if the node was started without one.
     package var instance: UInt16
-    /// Its zone, at most 255 bytes; empty when none is configured.
+    /// The zone, at most 255 bytes, or empty if none is configured.
     package var zone: String
-    /// The version it runs, at most 64 bytes.
+    /// The software version, at most 64 bytes.
     package var version: String
-    /// Whether it should receive traffic.
+    /// Whether the node should receive traffic.
     package var isReady: Bool
-    /// Whether it takes no new work: it does not check backends, and counts for nothing in shares of new work.
+    /// Whether the node is draining, in which case it runs no health checks and gets no share of new work.
     package var isDraining: Bool
 
     package init(

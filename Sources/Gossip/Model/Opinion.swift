@@ -1,15 +1,19 @@
-/// One member's opinion on the health of a backend, from its active checks.
+/// One member's active health check result for a backend.
 package struct Opinion: Sendable, Equatable {
     package var key: BackendKey
     /// Whether the backend is up by the member's thresholds.
     package var isUp: Bool
     /// Results in a row that agree with ``isUp``.
     package var streak: UInt16
-    /// Time since the member's last check of it, in milliseconds; the receiver adds the time since it arrived.
-    package var ageMilliseconds: UInt32
-    /// Time since the member saw it come up, in milliseconds; the receiver adds the time since it arrived.
+    /// Milliseconds since the member last checked the backend.
     ///
-    /// Nil when it is down, or nobody saw it come up. All nodes compute the ramp of a slow start from it.
+    /// The receiver adds the time since arrival.
+    package var ageMilliseconds: UInt32
+    /// Milliseconds since the member saw the backend come up.
+    ///
+    /// The receiver adds the time since arrival.
+    ///
+    /// Nil if the backend is down or no member saw it come up. All nodes derive the slow start ramp from this value.
     package var upForMilliseconds: UInt32?
 
     package init(

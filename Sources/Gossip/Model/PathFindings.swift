@@ -1,21 +1,22 @@
-/// Which members reach which, as they themselves found out when an operator asked.
+/// The result of a connectivity survey between members.
 package struct PathFindings: Sendable, Equatable {
     package enum Answer: String, Sendable, Equatable {
-        /// It reported which members it reaches.
+        /// The member reported its connectivity.
         case told
-        /// It runs a release that does not support the question.
+        /// The member's release does not support surveys.
         case older
-        /// It could not be asked over TCP, or did not answer in time.
+        /// The member was unreachable over TCP or timed out.
         case silent
     }
 
-    /// A member that took part in the survey, both as one to ask and as one to reach.
+    /// A member that was both queried and probed in the survey.
     package struct Member: Sendable, Equatable {
         package var name: String
-        /// The address that it advertises for packets and transfers.
+        /// The member's advertised gossip address.
         package var address: PeerAddress
-        /// Whether it counts as living; members that died within the last minutes take part too, since they may be alive but
-        /// unreachable.
+        /// Whether the member is live.
+        ///
+        /// Recently dead members are surveyed too, since they may only be unreachable.
         package var isLiving: Bool
         package var answer: Answer
     }
@@ -36,6 +37,6 @@ package struct PathFindings: Sendable, Equatable {
     package var members: [Member]
     /// The number of paths on which both UDP and TCP work.
     package var passing: Int
-    /// All other paths from members that answered.
+    /// The failed or undetermined paths from members that responded.
     package var faults: [Path]
 }

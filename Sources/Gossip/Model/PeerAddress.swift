@@ -9,12 +9,7 @@ package struct PeerAddress: Hashable, Sendable {
     /// The interface of a link-local IPv6 address, 0 for any other; means something on this host only, and is not sent.
     package let scope: UInt32
 
-    /// An address; nil for another number of bytes, or port 0.
-    ///
-    /// - Parameters:
-    ///   - bytes: 4 or 16 bytes in network order.
-    ///   - port: The port, 1 to 65535.
-    ///   - scope: The interface of a link-local IPv6 address.
+    /// Creates an address, or returns nil unless there are 4 or 16 bytes and the port is nonzero.
     package init?(bytes: [UInt8], port: UInt16, scope: UInt32 = 0) {
         guard bytes.count == 4 || bytes.count == 16, port > 0 else { return nil }
         let isMapped =
@@ -24,7 +19,6 @@ package struct PeerAddress: Hashable, Sendable {
         self.scope = bytes.count == 16 && bytes[0] == 0xFE && bytes[1] & 0xC0 == 0x80 ? scope : 0
     }
 
-    /// Whether it is a loopback address, which means this host to whoever uses it.
     package var isLoopback: Bool {
         bytes.count == 4 ? bytes[0] == 127 : bytes.dropLast().allSatisfy { $0 == 0 } && bytes[15] == 1
     }

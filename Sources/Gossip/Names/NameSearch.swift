@@ -1,17 +1,19 @@
-/// Asks other members what host names resolve to, for a node whose own name servers do not answer.
+/// Resolves host names through peers when this node's DNS servers do not respond.
 ///
-/// Names tend to fail together, so all names that are wanted at a time go to a few members at once, and the most recent answer
-/// counts. Names that none of them knows are asked of other members.
+/// Lookups tend to fail together, so all pending names are sent to a few members at once and the freshest answer wins.
+/// Names that remain unresolved are sent to other members.
 struct NameSearch: Sendable {
-    /// Members asked at a time.
+    /// The number of members queried concurrently.
     static let membersAtOnce = 3
-    /// Members asked for one name, at most.
+    /// The maximum number of members queried for one name.
     private static let membersMax = 9
-    /// Names in one request, at most.
+    /// The maximum number of names per request.
     private static let questionsMax = 1_024
     /// How long names are collected before the first member is asked.
     private static let gathering = Duration.milliseconds(10)
-    /// After this time other members are asked; an answer that is still missing is awaited only if there are none.
+    /// How long to wait before querying other members.
+    ///
+    /// If none are left, outstanding answers are still awaited.
     private static let patience = Duration.seconds(1)
 
     /// The questions of the current search, each with the most recent answer so far.
@@ -19,7 +21,7 @@ struct NameSearch: Sendable {
     private var waiting: [NameList.Question] = []
     /// Hashes of the names of the members that were asked in the current search.
     private var asked: Set<UInt64> = []
-    /// Those of them whose answers are awaited.
+    /// The queried members that have not responded yet.
     private var pending: Set<UInt64> = []
     /// The number of the current search, by which late answers to earlier ones are recognized.
     private(set) var number = 0
@@ -53,27 +55,23 @@ struct NameSearch: Sendable {
 
     func mayAsk(_ member: UInt64) -> Bool { asked.count < Self.membersMax && !asked.contains(member) }
 
-    /// Notes that a member was asked in the current search.
+    /// Records that a member was asked in the current search.
     mutating func ask(_ member: UInt64, now: Duration) {
         asked.insert(member)
         pending.insert(member)
         dueAt = now + Self.patience
     }
 
-    /// Takes in a member's answer; an empty one when it did not answer.
+    /// Records a member's answers to a search.
     ///
-    /// - Parameters:
-    ///   - lists: The answer.
-    ///   - member: The hash of the member's name.
-    ///   - number: The ``number`` when it was asked.
-    ///   - now: The monotonic time.
+    /// `member` is a name hash, and `lists` is empty if the request failed.
     mutating func receive(_ lists: [NameList.Question: NameList], of member: UInt64, in number: Int, now: Duration) {
         guard number == self.number, pending.remove(member) != nil else { return }
         for index in open.indices {
             guard let list = lists[open[index].question] else { continue }
             if open[index].best.map({ list.age < $0.age }) ?? true { open[index].best = list }
         }
-        // Once the time for answers is over, the next step is due with any answer that still comes.
+        // After the timeout, any late answer triggers the next step.
         if pending.isEmpty || dueAt == nil { dueAt = now }
     }
 

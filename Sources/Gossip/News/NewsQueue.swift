@@ -1,9 +1,10 @@
-/// Updates that this node spreads by adding them to its packets, such as changed member records and decisions.
+/// Updates to piggyback on outgoing packets, such as changed member records and overrides.
 ///
-/// Each piece of news is sent a limited number of times: the most important kind first, and of that the pieces that were sent
-/// least often.
+/// Each is sent a limited number of times, ordered by priority and then by fewest transmissions.
 struct NewsQueue: Sendable {
-    /// Kinds in order of importance; a less important one never takes the room of a more important one.
+    /// Update types, highest priority first.
+    ///
+    /// A lower priority never displaces a higher one.
     enum Priority: UInt8, Sendable {
         case membership = 0
         case decision = 1
@@ -21,22 +22,19 @@ struct NewsQueue: Sendable {
     private static let capacity = 512
     private var items: [Item] = []
 
-    /// Whether the queue is empty.
     var isEmpty: Bool { items.isEmpty }
-    /// The number of pieces in the queue.
     var count: Int { items.count }
-    /// The lowest protocol number (``GossipProtocol``) with which a member can be sent any of it; nil when the queue is empty.
+    /// The lowest ``GossipProtocol`` number that any queued update requires, or nil if the queue is empty.
     var leastNumber: UInt8? { items.lazy.map(\.protocolNumber).min() }
 
-    /// Adds a piece; it replaces older ones on the same subject.
+    /// Queues an update, replacing older ones on the same subject.
     ///
     /// - Parameters:
     ///   - message: The encoded message.
-    ///   - priority: Its kind.
-    ///   - subject: A hash of what it is about.
-    ///   - variant: Not 0 for one that can be queued beside others on the subject: it replaces only the same variant and variant
-    ///     0.
-    ///   - number: The lowest protocol number (``GossipProtocol``) of the members that it is sent to.
+    ///   - priority: The update's priority.
+    ///   - subject: A hash of the update's subject.
+    ///   - variant: If nonzero, the update replaces only the same variant and variant 0.
+    ///   - number: The minimum ``GossipProtocol`` number of the recipients.
     mutating func add(
         _ message: [UInt8],
         priority: Priority,
@@ -54,13 +52,8 @@ struct NewsQueue: Sendable {
         )
     }
 
-    /// Writes as many pieces as fit, and removes those that were sent often enough.
-    ///
-    /// - Parameters:
-    ///   - writer: The payload to add them to.
-    ///   - limit: How often a piece is sent.
-    ///   - room: Bytes to use at most.
-    ///   - number: The receiver's protocol number (``GossipProtocol``).
+    /// Writes the updates that protocol `number` supports into at most `room` bytes, and drops those sent `limit`
+    /// times.
     mutating func fill(
         _ writer: inout PayloadWriter,
         limit: Int,
@@ -79,7 +72,7 @@ struct NewsQueue: Sendable {
         if isSpent { items.removeAll { $0.sent >= limit } }
     }
 
-    /// Indices by importance, then by how often the pieces were sent, then the newest first.
+    /// The indices ordered by priority, then fewest transmissions, then newest first.
     private func order() -> [Int] {
         guard items.count > 1 else { return [0] }
         return items.indices.sorted { one, other in

@@ -1,42 +1,42 @@
-/// This node's check of which members it reaches: over UDP by pings, over TCP by stream probes.
+/// Checks this node's UDP and TCP connectivity to other members.
 struct PathCheck: Sendable {
     /// The network path to one member.
     struct Way: Sendable {
-        /// The progress of the stream probe.
+        /// The progress of the TCP probe.
         enum Stream: Sendable {
-            /// It was not sent yet. Can become open.
+            /// Not sent yet.
             case none
-            /// Its answer is awaited. Can become over.
+            /// Waiting for the response.
             case open
-            /// It was answered, or has failed. Final.
+            /// Succeeded or failed.
             case over
         }
 
         let end: PathEnd
         var result = PathResult()
-        /// The numbers of the pings that were sent.
+        /// The sequence numbers of the pings sent.
         var pings: [UInt64] = []
-        /// When the next ping is due, or the last one has had no answer for long enough.
+        /// When the next ping is due, or when the last one times out.
         var nextPing = Duration.zero
         var stream = Stream.none
     }
 
-    /// Pings without an answer after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
+    /// Pings without a response after which UDP counts as blocked: packet loss alone sometimes causes three in a row.
     private static let pingsMax = 4
-    /// Between two pings to one member, and after the last one.
+    /// The interval between pings to one member, and the timeout of the last one.
     private static let pingPause = Duration.milliseconds(300)
     /// The most pings sent in one step.
     private static let pingsAtOnce = 32
-    /// Stream probes under way at a time.
+    /// The maximum number of concurrent TCP probes.
     private static let streamsMax = 6
     /// The time between two steps.
     private static let pace = Duration.milliseconds(50)
     /// The time after which the check ends; what was not found out by then stays unknown.
     private static let patience = Duration.seconds(10)
-    /// Questions that one check answers, at most.
+    /// The maximum number of surveys that share one check.
     private static let surveysMax = 16
 
-    /// The numbers of the surveys (operators' questions) that it answers.
+    /// The IDs of the surveys that this check serves.
     private var surveys: [UInt64]
     /// The paths to the members.
     var ways: [Way]
@@ -44,12 +44,7 @@ struct PathCheck: Sendable {
     /// When the next step is due; nil once the check is over.
     private(set) var dueAt: Duration?
 
-    /// Begins a check.
-    ///
-    /// - Parameters:
-    ///   - survey: The number of the survey that it is for.
-    ///   - members: The members to reach.
-    ///   - now: The monotonic time.
+    /// Starts probing `members` for the survey with the given ID.
     init(for survey: UInt64, of members: [PathEnd], now: Duration) {
         surveys = [survey]
         ways = members.map { Way(end: $0) }
@@ -62,7 +57,9 @@ struct PathCheck: Sendable {
         PathAnswer(isOver: dueAt == nil, entries: ways.map { .init(name: $0.end.nameHash, result: $0.result) })
     }
 
-    /// Whether this check answers a survey; as long as it is not over, it answers every survey that comes.
+    /// Whether this check serves a survey.
+    ///
+    /// A running check adopts every new survey.
     mutating func answers(_ survey: UInt64) -> Bool {
         if surveys.contains(survey) { return true }
         guard dueAt != nil else { return false }
@@ -70,9 +67,8 @@ struct PathCheck: Sendable {
         return true
     }
 
-    /// Marks members as unreachable over UDP after enough pings without an answer, and returns those whose next ping is due.
-    ///
-    /// - Returns: Indices of ``ways``.
+    /// Marks members unreachable over UDP after too many lost pings, and returns the indices of the paths due for a
+    /// ping.
     mutating func takePings(now: Duration) -> [Int] {
         var due: [Int] = []
         for index in ways.indices where ways[index].result.udp == nil && ways[index].nextPing <= now {
@@ -86,7 +82,7 @@ struct PathCheck: Sendable {
         return due
     }
 
-    /// The index of the next path to send a stream probe on; nil while enough are in progress.
+    /// The index of the next path to send a TCP probe on; nil while enough are in progress.
     var nextStream: Int? {
         guard ways.count(where: { $0.stream == .open }) < Self.streamsMax else { return nil }
         return ways.firstIndex { $0.stream == .none }
@@ -98,9 +94,7 @@ struct PathCheck: Sendable {
         dueAt = isKnown || now >= deadline ? nil : min(now + Self.pace, deadline)
     }
 
-    /// Takes in the answer to a ping.
-    ///
-    /// - Returns: Whether it was a ping of this check.
+    /// Handles an ack and returns whether it belongs to this check.
     mutating func takeAck(_ sequence: UInt64, of sender: MemberIdentity) -> Bool {
         let index = ways.firstIndex { $0.end.name == sender.name && $0.pings.contains(sequence) }
         guard let index else { return false }

@@ -1,11 +1,13 @@
-/// One end of a network path: a member that is to be reached or asked.
+/// A member to probe or query in a connectivity survey.
 struct PathEnd: Sendable {
     let name: String
     let target: Ping.Target
-    /// Where this node sends to it.
+    /// The address that this node sends to.
     let address: PeerAddress
     let isLiving: Bool
-    /// Whether its release supports path requests; true also while its protocol number is not known.
+    /// Whether the member's release supports surveys.
+    ///
+    /// Assumed true while its protocol number is unknown.
     let canTell: Bool
 
     init(_ entry: MemberEntry) {
@@ -16,6 +18,6 @@ struct PathEnd: Sendable {
         canTell = entry.protocolNumber.map { $0 >= GossipProtocol.paths } ?? true
     }
 
-    /// The hash of its name, which identifies it in requests and answers.
+    /// The hash of its name, which identifies it in requests and responses.
     var nameHash: UInt64 { target.nameHash }
 }

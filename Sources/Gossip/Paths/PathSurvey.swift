@@ -1,29 +1,28 @@
-/// Asks all members which others they reach, for an operator: once to begin their checks, then repeatedly until these have ended.
+/// Starts a connectivity check on every member and polls until all have finished.
 struct PathSurvey: Sendable {
     struct Member: Sendable {
         let end: PathEnd
-        /// Whether it answered; nil while that is not settled.
+        /// The member's response status, or nil while undecided.
         var answer: PathFindings.Answer?
-        /// Its results so far, by the hashes of the members' names.
+        /// The member's results so far, keyed by name hash.
         var found: [UInt64: PathResult] = [:]
-        /// Whether an answer is awaited.
+        /// Whether a response is awaited.
         var isAsked = false
-        /// The number of requests without an answer.
+        /// The number of requests without a response.
         var failures = 0
         var nextQuestion: Duration
     }
 
-    /// Members asked at a time.
     private static let questionsMax = 4
-    /// From the first question to the second: a check without faults takes about as long.
+    /// The delay after the first request, about the duration of a successful check.
     private static let firstPause = Duration.milliseconds(1_500)
-    /// Between later questions.
+    /// The interval between later polls.
     private static let pause = Duration.milliseconds(500)
-    /// After so many questions without an answer a member is not asked again.
+    /// The number of failed requests after which a member is no longer polled.
     private static let failuresMax = 2
     /// The time between two steps.
     private static let pace = Duration.milliseconds(50)
-    /// The time after which the survey ends, without waiting for checks that have not.
+    /// The overall timeout, after which unfinished checks are abandoned.
     private static let patience = Duration.seconds(15)
 
     let request: PathRequest
@@ -32,12 +31,7 @@ struct PathSurvey: Sendable {
     /// When the next step is due.
     private(set) var dueAt: Duration
 
-    /// Begins to ask.
-    ///
-    /// - Parameters:
-    ///   - survey: A number that identifies the survey.
-    ///   - members: The members to ask and to reach.
-    ///   - now: The monotonic time.
+    /// Starts a survey of `members` with the given ID.
     init(_ survey: UInt64, of members: [PathEnd], now: Duration) {
         self.members = members.map { Member(end: $0, answer: $0.canTell ? nil : .older, nextQuestion: now) }
         request = PathRequest(survey: survey, names: members.map(\.nameHash))
@@ -53,12 +47,9 @@ struct PathSurvey: Sendable {
 
     mutating func ask(_ index: Int) { members[index].isAsked = true }
 
-    /// Takes in an answer.
+    /// Records the response of the member with this name hash.
     ///
-    /// - Parameters:
-    ///   - answer: The answer; nil when there was none.
-    ///   - name: The hash of the name of the member that was asked.
-    ///   - now: The monotonic time.
+    /// Nil means that the request failed.
     mutating func receive(_ answer: PathAnswer?, of name: UInt64, now: Duration) {
         guard let index = members.firstIndex(where: { $0.end.nameHash == name && $0.isAsked }) else { return }
         members[index].isAsked = false

@@ -10,31 +10,27 @@ package struct ClusterKey: Sendable, Equatable {
     /// The key itself; never logged.
     package let secret: SymmetricKey
 
-    /// A key of these bytes; nil for another number of them.
-    ///
-    /// - Parameter bytes: The secret, ``byteCount`` bytes.
+    /// Creates a key, or returns nil unless there are exactly ``byteCount`` bytes.
     package init?(bytes: [UInt8]) {
         guard bytes.count == Self.byteCount else { return nil }
         id = KeyID(of: bytes)
         secret = SymmetricKey(data: bytes)
     }
 
-    /// The text of a new key, as a line of a key file.
+    /// Generates a key file line of 44 base64 characters.
     ///
-    /// - Parameter generator: Where the 256 bits come from; must be fit for secrets.
-    /// - Returns: 44 characters of base64.
+    /// `generator` must be cryptographically secure.
     package static func newText(using generator: inout some RandomNumberGenerator) -> String {
         let words = (0..<byteCount / 8).map { _ in generator.next() }
         return Base64.text(of: words.flatMap { word in (0..<8).map { UInt8(truncatingIfNeeded: word >> ($0 * 8)) } })
     }
 }
 
-/// The short hash of a key: tells keys apart and reveals nothing about them.
+/// A short hash that identifies a key without revealing it.
 package struct KeyID: Hashable, Sendable, CustomStringConvertible {
     /// 32 bits of the hash.
     package let rawValue: UInt32
 
-    /// An identifier with this hash.
     package init(rawValue: UInt32) {
         self.rawValue = rawValue
     }

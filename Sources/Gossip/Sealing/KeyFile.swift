@@ -1,17 +1,13 @@
 import Base
 
-/// The text of a key file: base64 keys, one a line, the sealing one first; what follows a `#` is a comment.
+/// Parses key files, which have one base64 key per line, the sealing key first, and `#` comments.
 package enum KeyFile {
-    /// Bytes of a file at most.
+    /// The maximum file size in bytes.
     package static let sizeMax = 64 << 10
 
-    /// Reads a file's bytes.
+    /// Parses a key file, throwing all of its errors together.
     ///
-    /// - Parameters:
-    ///   - bytes: What the file holds.
-    ///   - file: Its name, for errors.
-    /// - Returns: The keys.
-    /// - Throws: Everything that is wrong with it.
+    /// `file` is the name used in error messages.
     package static func read(_ bytes: [UInt8], file: String) throws(KeyFileError) -> KeyRing {
         guard bytes.count <= sizeMax else {
             throw KeyFileError(file: file, faults: [.init(line: nil, problem: .tooLarge)])

@@ -1,17 +1,21 @@
-/// The keys that a member knows: it seals with the first, and opens packets sealed with any of them.
+/// A member's cluster keys.
 ///
-/// So a key is changed without a gap: add the new one behind the old on every node, then put it first everywhere, then
-/// remove the old one.
+/// The first seals outgoing packets, and any of them can open incoming ones.
+///
+/// To rotate without downtime, append the new key on every node, then move it first everywhere, then remove the old
+/// one.
 package struct KeyRing: Sendable, Equatable {
-    /// Keys at most; a change needs two.
+    /// The maximum number of keys.
+    ///
+    /// A rotation needs two.
     package static let keysMax = 16
 
-    /// The keys, the sealing one first; never empty, and no two have one identifier.
+    /// The keys, sealing key first.
+    ///
+    /// Never empty, and all IDs are distinct.
     package let keys: [ClusterKey]
 
-    /// A ring of these keys; nil when there is none, when there are more than ``keysMax``, or when two have one identifier.
-    ///
-    /// - Parameter keys: The sealing one first.
+    /// Creates a ring, or returns nil if `keys` is empty, exceeds ``keysMax`` or has duplicate IDs.
     package init?(_ keys: [ClusterKey]) {
         guard (1...Self.keysMax).contains(keys.count), Set(keys.map(\.id)).count == keys.count else { return nil }
         self.keys = keys
@@ -26,12 +30,12 @@ package struct KeyRing: Sendable, Equatable {
 
 /// Whether a cluster's packets are sealed.
 package enum ClusterSecurity: Sendable, Equatable {
-    /// They are, with these keys.
+    /// Packets are encrypted and authenticated with these keys.
     case sealed(KeyRing)
-    /// They are neither encrypted nor authenticated: anybody who can reach the port can send any message.
+    /// Packets are neither encrypted nor authenticated, so anyone who can reach the port can send any message.
     case insecure
 
-    /// The identifier of the key in use; nil without.
+    /// The ID of the sealing key, or nil in insecure mode.
     package var keyID: KeyID? {
         switch self {
         case .sealed(let ring): ring.sealing.id

@@ -1,15 +1,14 @@
 import Cryptography
 
-/// The result of opening received bytes.
+/// The result of authenticating and decrypting a packet or frame.
 package enum PacketOpening: Sendable, Equatable {
-    /// They are authentic and new, or the cluster is insecure.
+    /// The packet is authentic and not a replay, or the cluster is insecure.
     case opened(payload: [UInt8], kind: SealKind, mark: SealMark)
-    /// They are authentic, but of an earlier life of their sender than the latest that was heard.
+    /// The packet is authentic, but a later epoch of its sender has been seen.
     case superseded(MemberIdentity, newest: MemberIdentity)
-    /// They are not acceptable.
     case dropped(PacketFault)
 
-    /// Why they were dropped; nil when they were not.
+    /// Why the packet was dropped, or nil if it was opened.
     package var fault: PacketFault? {
         switch self {
         case .opened: nil
@@ -19,12 +18,12 @@ package enum PacketOpening: Sendable, Equatable {
     }
 }
 
-/// Authenticates and decrypts what this node receives, with any key of the ring; refuses what was received before.
+/// Authenticates and decrypts incoming packets with any key in the ring, and rejects replays.
 ///
-/// Whatever can be refused without cryptography is refused first. Beyond that, a packet from a node without the key costs one key
-/// derivation and one failed decryption of its length, and leaves nothing in memory.
+/// Checks that need no cryptography run first. A packet from a node without the key then costs one key derivation and
+/// one failed decryption, and leaves no state behind.
 package struct PacketOpener: Sendable {
-    /// The most senders whose counters are remembered: four times the number of members that are.
+    /// The maximum number of senders with replay state, four times the member limit.
     package static let sendersMax = 4_096
 
     private var own: MemberIdentity
@@ -32,18 +31,13 @@ package struct PacketOpener: Sendable {
     private let frameMax: Int
     private var security: ClusterSecurity
     private var senders: SenderTable
-    /// When the packet that is being opened came; nil where its time does not matter.
+    /// The arrival time of the packet being opened, or nil if it is not checked.
     private var now: Duration?
 
-    /// An opener that has not received anything.
+    /// Creates an opener that accepts TCP payloads of up to `transferMax` bytes and tracks up to `sendersMax` senders.
     ///
-    /// - Parameters:
-    ///   - own: This node. Its own packets are refused; its own requests and answers are accepted, since they show it that an
-    ///     address is its own.
-    ///   - cluster: The cluster's name.
-    ///   - security: The keys, or none.
-    ///   - transferMax: Bytes of a payload sent over TCP, at most.
-    ///   - sendersMax: Senders to remember, at most.
+    /// UDP packets from this node itself are rejected. Its TCP requests and responses are accepted, since they reveal
+    /// that an address is local.
     package init(
         own: MemberIdentity,
         cluster: String,
@@ -60,24 +54,20 @@ package struct PacketOpener: Sendable {
 
     package var senderCount: Int { senders.count }
 
-    /// Opens packets for a new epoch of this node from now on; counters that were seen stay seen.
+    /// Switches to a new identity of this node, keeping the replay state.
     package mutating func begin(as own: MemberIdentity) {
         self.own = own
     }
 
-    /// Changes the keys; counters that were seen stay seen.
+    /// Replaces the keys, keeping the replay state.
     package mutating func replaceKeys(_ ring: KeyRing) {
         security = .sealed(ring)
         senders.forgetKeys()
     }
 
-    /// Opens what came as one UDP packet.
+    /// Opens a UDP packet.
     ///
-    /// - Parameters:
-    ///   - bytes: The packet.
-    ///   - now: The monotonic time, so that a packet that comes much later than newer ones of its sender is refused as a copy;
-    ///     nil to leave out that check.
-    /// - Returns: The result.
+    /// If `now` is given, a packet that arrives long after newer ones is rejected as a replay.
     package mutating func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpening {
         guard bytes.count <= PacketSealer.packetMax else { return .dropped(.oversized) }
         self.now = now
@@ -85,33 +75,25 @@ package struct PacketOpener: Sendable {
         return open(bytes, as: .packet, answering: nil)
     }
 
-    /// Opens the frame that begins an exchange.
+    /// Opens a request frame, given without its length prefix.
     ///
-    /// - Parameter bytes: The frame without its length prefix.
-    /// - Returns: The result; the answer has to be bound to its mark.
+    /// The response must be bound to the returned message ID.
     package mutating func request(_ bytes: [UInt8]) -> PacketOpening {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
         return open(bytes, as: .request, answering: nil)
     }
 
-    /// Opens the frame that ends an exchange.
-    ///
-    /// - Parameters:
-    ///   - bytes: The frame without its length prefix.
-    ///   - request: The mark of the request it must be the answer to.
-    /// - Returns: The result.
+    /// Opens a response frame, given without its length prefix, which must be bound to `request`.
     package mutating func answer(_ bytes: [UInt8], to request: SealMark) -> PacketOpening {
         guard bytes.count <= frameMax else { return .dropped(.oversized) }
         return open(bytes, as: .answer, answering: request)
     }
 
-    /// Checks the beginning of a frame, so that a frame that will be dropped need not be read to its end.
+    /// Checks a frame's header, so that an invalid frame can be dropped without reading all of it.
     ///
-    /// - Parameters:
-    ///   - bytes: The whole frame, or at least ``SealHeader/sizeMax`` bytes of it.
-    ///   - kind: Request or answer.
-    ///   - request: The mark of the request that an answer must be for.
-    /// - Returns: Why it will be dropped; nil when it may be valid.
+    /// `bytes` is the whole frame or at least ``SealHeader/sizeMax`` bytes. A response must be bound to `request`.
+    ///
+    /// - Returns: The reason to drop the frame, or nil if it may be valid.
     package func foresee(_ bytes: [UInt8], as kind: SealKind, answering request: SealMark?) -> PacketFault? {
         do throws(PacketFault) {
             _ = try admit(bytes, as: kind, answering: request)

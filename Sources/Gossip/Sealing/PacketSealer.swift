@@ -4,7 +4,7 @@ import Cryptography
 ///
 /// The counters begin at 0 with each epoch and continue when the keys change, so no nonce is ever used twice with one key.
 package struct PacketSealer: Sendable {
-    /// Bytes of a UDP packet at most: fits the smallest IPv6 path (1,280 bytes) with its headers.
+    /// The maximum UDP packet size, which with its headers fits the minimum IPv6 MTU of 1,280 bytes.
     package static let packetMax = 1_200
 
     private var own: MemberIdentity
@@ -15,13 +15,9 @@ package struct PacketSealer: Sendable {
     /// The next counter of each kind.
     private var counters = [UInt64](repeating: 0, count: SealKind.allCases.count)
 
-    /// A sealer.
+    /// Creates a sealer for TCP payloads of up to `transferMax` bytes.
     ///
-    /// - Parameters:
-    ///   - own: This node; its name has 1 to 255 bytes.
-    ///   - cluster: The cluster's name.
-    ///   - security: The keys, or none.
-    ///   - transferMax: Bytes of a payload sent over TCP, at most.
+    /// The node's name must have 1 to 255 bytes.
     package init(own: MemberIdentity, cluster: String, security: ClusterSecurity, transferMax: Int) {
         self.own = own
         self.context = SealContext(cluster: cluster)
@@ -30,20 +26,20 @@ package struct PacketSealer: Sendable {
         self.key = Self.derive(security, own)
     }
 
-    /// Bytes of a frame at most, its length prefix not counted.
+    /// The maximum frame size in bytes, excluding the length prefix.
     package static func frameMax(transferMax: Int) -> Int {
         transferMax + SealHeader.sizeMax + SealHeader.tagSize
     }
 
-    /// Bytes of a payload that fit into one UDP packet of a node of this name.
+    /// The maximum UDP payload size for a node with this name.
     package static func payloadMax(name: String) -> Int {
         packetMax - SealHeader.size(name: name) - SealHeader.tagSize
     }
 
-    /// The key in use; nil without.
+    /// The ID of the sealing key, or nil in insecure mode.
     package var keyID: KeyID? { security.keyID }
 
-    /// Seals with a new epoch of this node from now on; the counters begin again with it.
+    /// Switches to a new identity of this node and resets the counters.
     package mutating func begin(as own: MemberIdentity) {
         guard own != self.own else { return }
         self.own = own
@@ -57,29 +53,21 @@ package struct PacketSealer: Sendable {
         key = Self.derive(security, own)
     }
 
-    /// Seals a UDP packet.
-    ///
-    /// - Parameter payload: At most ``payloadMax(name:)`` bytes.
-    /// - Returns: The packet; nil when it would be too large.
+    /// Seals a UDP packet, or returns nil if the payload exceeds ``payloadMax(name:)``.
     package mutating func packet(_ payload: [UInt8]) -> [UInt8]? {
         seal(payload, .packet, answering: nil)?.bytes
     }
 
-    /// Seals the frame that begins an exchange.
+    /// Seals a request, or returns nil if it is too large.
     ///
-    /// - Parameter payload: The request.
-    /// - Returns: The frame without its length prefix, and the mark that its answer must be bound to; nil when it would be too
-    ///   large.
+    /// The frame has no length prefix, and the response must be bound to the returned message ID.
     package mutating func request(_ payload: [UInt8]) -> (frame: [UInt8], mark: SealMark)? {
         seal(payload, .request, answering: nil).map { ($0.bytes, SealMark(sender: own, counter: $0.counter)) }
     }
 
-    /// Seals the frame that ends an exchange.
+    /// Seals the response to `request`, or returns nil if it is too large.
     ///
-    /// - Parameters:
-    ///   - payload: The answer.
-    ///   - request: The mark of the request.
-    /// - Returns: The frame without its length prefix; nil when it would be too large.
+    /// The frame has no length prefix.
     package mutating func answer(_ payload: [UInt8], to request: SealMark) -> [UInt8]? {
         seal(payload, .answer, answering: request)?.bytes
     }

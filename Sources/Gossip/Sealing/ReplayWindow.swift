@@ -1,6 +1,8 @@
-/// Which of a sender's latest 1,024 counters were seen, against replayed packets (RFC 6479).
+/// An anti-replay window over a sender's latest 1,024 counters (RFC 6479).
 struct ReplayWindow: Sendable, Equatable {
-    /// The number of counters up to the newest that are told apart; older ones count as seen.
+    /// The window size.
+    ///
+    /// Counters older than the window count as seen.
     static let size: UInt64 = 1_024
 
     private var words = [UInt64](repeating: 0, count: Int(size) / 64)
@@ -17,14 +19,14 @@ struct ReplayWindow: Sendable, Equatable {
         return words[word] & bit == 0
     }
 
-    /// Whether a counter comes so long after a newer one that network delay cannot explain it: then the packet was meant for
-    /// another node, and somebody who copied it has sent it here.
+    /// Whether a counter arrives too long after a newer one for network delay to explain, which indicates a replay of a
+    /// packet sent to another node.
     func isLate(_ counter: UInt64, now: Duration) -> Bool {
         guard let newest, let movedAt, counter < newest else { return false }
         return now - movedAt > Self.delayMax
     }
 
-    /// How much longer a packet may take than one that was sent after it.
+    /// The maximum tolerated reordering delay.
     private static let delayMax = Duration.seconds(2)
 
     mutating func mark(_ counter: UInt64, now: Duration? = nil) {

@@ -1,20 +1,18 @@
 import Cryptography
 
-/// Data that both ends must agree on although it is not sent: it is authenticated with every payload.
+/// The additional authenticated data (AAD) of every payload, which both ends derive without sending it.
 struct SealContext: Sendable {
-    /// Bytes of a cluster's name at most.
+    /// The maximum length of a cluster name in bytes.
     static let clusterNameMax = 255
 
     private let cluster: [UInt8]
 
-    /// The context of a cluster's payloads.
-    ///
-    /// - Parameter cluster: Its name, cut to 255 bytes.
+    /// Creates the context for a cluster, truncating its name to 255 bytes.
     init(cluster: String) {
         self.cluster = Array(cluster.utf8.prefix(Self.clusterNameMax))
     }
 
-    /// The context of one payload: its kind, the cluster, and the request that an answer is for.
+    /// The context of one payload: its kind, the cluster, and the request that a response is for.
     ///
     /// Every part has a fixed length or is preceded by its length, so that no two contexts have the same bytes.
     func bytes(_ kind: SealKind, answering request: SealMark?) -> [UInt8] {
@@ -30,7 +28,7 @@ struct SealContext: Sendable {
 
     /// A hash of the context that replaces the key's identifier in an insecure cluster.
     ///
-    /// It recognizes payloads of other clusters and answers to other requests that arrive by mistake, but does not protect
+    /// It recognizes payloads of other clusters and responses to other requests that arrive by mistake, but does not protect
     /// against an attacker.
     func checksum(_ kind: SealKind, answering request: SealMark?) -> KeyID {
         KeyID(of: bytes(kind, answering: request))

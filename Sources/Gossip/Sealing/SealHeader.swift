@@ -1,29 +1,28 @@
-/// The header before the sealed payload: not encrypted, but authenticated with it.
+/// The cleartext but authenticated header of a sealed payload.
 ///
-/// In network order: magic (4 bytes), version (1), kind (1), key (4), length of the sender's name (1), the name, epoch (8),
-/// counter (8). Then comes the payload as long as it is, encrypted, and the tag (16), or, without keys, the payload alone.
+/// In network byte order: magic (4 bytes), version (1), kind (1), key ID (4), sender name length (1), name, epoch (8),
+/// counter (8). The ciphertext and its tag (16) follow, or just the plaintext in insecure mode.
 package struct SealHeader: Sendable, Equatable {
-    /// Bytes of the longest header.
+    /// The maximum header size in bytes.
     package static let sizeMax = fixedSize + 255
-    /// Bytes of the tag after a sealed payload.
+    /// The size in bytes of the authentication tag.
     static let tagSize = 16
 
     private static let fixedSize = 27
     private static let magic: [UInt8] = Array("APUS".utf8)
     private static let sealedVersion: UInt8 = 1
-    /// The high bit says that nothing is sealed.
+    /// The high bit marks an unsealed payload.
     private static let insecureVersion: UInt8 = 0x81
 
-    /// What the bytes are for.
     var kind: SealKind
     var isSealed: Bool
-    /// The identifier of the key it is sealed with; in an insecure cluster a checksum of the context.
+    /// The ID of the sealing key or, in an insecure cluster, a checksum of the context.
     var key: KeyID
     var sender: MemberIdentity
     /// Counts the sender's payloads of this kind since its epoch.
     var counter: UInt64
 
-    /// Bytes that the header of a sender of this name takes.
+    /// The header size for a sender with this name.
     static func size(name: String) -> Int { fixedSize + name.utf8.count }
 
     /// The header's bytes, with room for a payload.
@@ -41,11 +40,7 @@ package struct SealHeader: Sendable, Equatable {
         return bytes
     }
 
-    /// Reads the header that bytes begin with.
-    ///
-    /// - Parameter bytes: At least the header; what follows is not looked at.
-    /// - Returns: The header and its size in bytes.
-    /// - Throws: Why the bytes are no valid header.
+    /// Parses the header at the start of `bytes` and returns it with its size.
     static func parse(_ bytes: [UInt8]) throws(PacketFault) -> (header: SealHeader, size: Int) {
         guard bytes.starts(with: magic) else { throw .foreign }
         guard bytes.count > fixedSize else { throw .malformed }

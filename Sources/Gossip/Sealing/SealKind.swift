@@ -1,13 +1,19 @@
-/// What sealed bytes are for; authenticated with them, so that one kind cannot be taken for another.
+/// The type of a sealed message.
+///
+/// It is authenticated, so one type cannot be passed off as another.
 package enum SealKind: UInt8, Sendable, Hashable, CaseIterable {
     case packet = 0
     /// The frame that begins an exchange over TCP.
     case request = 1
-    /// The frame that ends it; bound to its request, so that an earlier answer is not accepted.
+    /// The frame that ends an exchange.
+    ///
+    /// It is bound to its request, so an earlier response cannot be replayed.
     case answer = 2
 }
 
-/// Identifies sealed bytes by their sender and counter; an answer is bound to the mark of its request.
+/// Identifies a sealed message by sender and counter.
+///
+/// A response is bound to its request's ID.
 package struct SealMark: Sendable, Hashable {
     package var sender: MemberIdentity
     package var counter: UInt64
@@ -18,30 +24,30 @@ package struct SealMark: Sendable, Hashable {
     }
 }
 
-/// Why received bytes were dropped.
+/// Why a received packet or frame was dropped.
 package enum PacketFault: UInt8, Error, Sendable, Hashable, CaseIterable {
-    /// They do not begin with Apus's magic number.
+    /// The Apus magic number is missing.
     case foreign
-    /// Their form is of another version.
+    /// The format version is unsupported.
     case otherVersion
-    /// They are not sealed, although the cluster has keys.
+    /// The packet is not sealed, although the cluster has keys.
     case unsealed
-    /// They are sealed with a key that is not in the ring, or by an insecure member of another cluster.
+    /// The key is not in the ring, or the sender is an insecure member of another cluster.
     case unknownKey
-    /// They were changed in transit, or sealed without the key or for another cluster.
+    /// Authentication failed: the packet was modified, forged or sealed for another cluster.
     case badSeal
-    /// They were seen before.
+    /// The packet was already received.
     case replayed
-    /// They are a packet of this node itself, or claim to be.
+    /// The packet comes from this node, or claims to.
     case own
-    /// They are authentic, but a packet with a later epoch of their sender was received before.
+    /// The packet is authentic, but a later epoch of its sender has been seen.
     case superseded
-    /// They are larger than anything that is sent.
+    /// The packet exceeds the size limit.
     case oversized
-    /// Their header is invalid.
+    /// The header is invalid.
     case malformed
 
-    /// The fault's name in metrics and logs.
+    /// The name used in metrics and logs.
     package var name: String {
         switch self {
         case .foreign: "foreign"

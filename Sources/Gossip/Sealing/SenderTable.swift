@@ -1,26 +1,26 @@
 import Cryptography
 
-/// The senders that proved authentic, each with its latest life (the process with the latest epoch), the counters seen of it, and
-/// its keys.
+/// The latest epoch, replay windows and derived keys of each authenticated sender.
 ///
-/// Only an authentic packet adds a sender, so nobody without a key can fill the table. When it is full, the sender that was
-/// silent for longest is forgotten; copies of its old packets would then be accepted again, as after a restart of this node.
+/// Only an authentic packet adds a sender, so the table cannot be filled without a key. When it is full, the least
+/// recently seen sender is evicted. Replays of its old packets are then accepted again, as after a restart of this
+/// node.
 struct SenderTable: Sendable {
-    /// One sender's latest life.
+    /// The state for one sender's latest epoch.
     struct Life: Sendable {
         let epoch: UInt64
-        /// Counters seen, by kind; answers are bound to their request and need none.
+        /// Counters seen, by kind; responses are bound to their request and need none.
         private var windows: [SealKind: ReplayWindow] = [:]
         /// Derived keys, one for each key of the ring that the sender used.
         var keys: [KeyID: SymmetricKey] = [:]
-        /// When it was last heard, as the table's running number of accepted payloads.
+        /// The table's count of accepted payloads when this sender was last seen.
         fileprivate var heard: UInt64 = 0
 
         init(epoch: UInt64) {
             self.epoch = epoch
         }
 
-        /// Whether a counter was not seen before; with a time, also whether it is not much too late.
+        /// Whether a counter is new and, if `now` is given, not implausibly late.
         func isFresh(_ kind: SealKind, _ counter: UInt64, now: Duration?) -> Bool {
             guard let window = windows[kind] else { return true }
             return window.isFresh(counter) && !(now.map { window.isLate(counter, now: $0) } ?? false)
@@ -36,9 +36,7 @@ struct SenderTable: Sendable {
     private var lives: [String: Life] = [:]
     private var marks: UInt64 = 0
 
-    /// An empty table.
-    ///
-    /// - Parameter sizeMax: Senders at most, at least 1.
+    /// Creates a table for up to `sizeMax` senders.
     init(sizeMax: Int) {
         self.sizeMax = max(1, sizeMax)
     }
@@ -48,7 +46,7 @@ struct SenderTable: Sendable {
 
     subscript(_ name: String) -> Life? { lives[name] }
 
-    /// Takes in an authentic payload of the latest life of its sender, or of a later one.
+    /// Records an authentic payload from the sender's latest known epoch or a later one.
     mutating func mark(_ header: SealHeader, key: SymmetricKey, now: Duration?) {
         marks &+= 1
         let name = header.sender.name
@@ -59,7 +57,7 @@ struct SenderTable: Sendable {
         if lives[name]?.keys[header.key] == nil { lives[name]?.keys[header.key] = key }
     }
 
-    /// Forgets derived keys, since the ring is another one; counters stay.
+    /// Discards derived keys after the ring changes, keeping the replay windows.
     mutating func forgetKeys() {
         for name in Array(lives.keys) { lives[name]?.keys = [:] }
     }

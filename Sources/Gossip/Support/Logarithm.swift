@@ -1,9 +1,8 @@
 /// The two logarithms gossip needs, without a mathematics library.
 enum Logarithm {
-    /// The binary logarithm, good to one in a million: the whole part by halving, the rest bit by bit by squaring.
+    /// The base-2 logarithm, accurate to one in a million, computed by halving and repeated squaring.
     ///
-    /// - Parameter value: At least 1; anything less counts as 1.
-    /// - Returns: The logarithm, at least 0.
+    /// Values below 1 count as 1.
     static func binary(_ value: Int) -> Double {
         var rest = Double(max(1, value))
         var result = 0.0
@@ -23,10 +22,9 @@ enum Logarithm {
         return result
     }
 
-    /// The decimal logarithm, rounded up to a whole number.
+    /// The base-10 logarithm, rounded up.
     ///
-    /// - Parameter value: At least 1; anything less counts as 1.
-    /// - Returns: The least whole number n for which 10^n is at least the value.
+    /// Values below 1 count as 1.
     static func decimalCeiling(_ value: Int) -> Int {
         var power = 1
         var exponent = 0

@@ -1,7 +1,6 @@
 import Base
 
-/// Limits how often operators are told something, separately for each subject: messages that a stranger can cause at will must
-/// not suppress the others.
+/// Rate-limits log events by category, so that events an outsider can trigger do not suppress the others.
 struct NoteLimits: Sendable {
     private static let limitPause = Duration.seconds(60)
     private static let textsMax = 16
@@ -9,12 +8,7 @@ struct NoteLimits: Sendable {
     private var malformed = EventAllowance(burst: 4, perSecond: 0.2)
     private var limits: [String: Duration] = [:]
 
-    /// Whether a note may be reported now; counts it.
-    ///
-    /// - Parameters:
-    ///   - note: The note.
-    ///   - now: The monotonic time.
-    /// - Returns: Whether it may.
+    /// Returns whether an event may be logged now, and counts it.
     mutating func allow(_ note: GossipNote, at now: Duration) -> Bool {
         switch note {
         case .limitReached(let text):

@@ -1,7 +1,7 @@
-/// Decides when a difference between digests leads to a state transfer: when it lasts, and at a limited rate.
+/// Starts a rate-limited state transfer when a digest mismatch persists.
 ///
-/// In a busy cluster digests differ while news is spreading. When two members cannot agree, because one of them does not reach a
-/// third, transfers do not help, so the time between them grows.
+/// In a busy cluster, digests differ briefly while updates spread. If two members cannot converge because one cannot
+/// reach a third, transfers do not help, so they back off.
 struct DigestWatch: Sendable {
     private static let pause = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
@@ -12,14 +12,8 @@ struct DigestWatch: Sendable {
     private var retryAt = Duration.zero
     private var backoff = Self.firstBackoff
 
-    /// Takes in a comparison.
-    ///
-    /// - Parameters:
-    ///   - mine: This node's digest.
-    ///   - theirs: The other member's.
-    ///   - now: The monotonic time.
-    ///   - patience: How long digests may differ before a transfer.
-    /// - Returns: What to transfer; empty for nothing.
+    /// Compares digests and returns the sections to transfer, which are none until they have differed for
+    /// `gracePeriod`.
     mutating func compare(
         mine: Digest,
         theirs: Digest,
@@ -52,12 +46,12 @@ struct DigestWatch: Sendable {
         return sections
     }
 
-    /// A transfer has failed: the difference may still be settled by one, so the next need not wait longer.
+    /// Resets the backoff after a failed transfer, since a successful one may still resolve the mismatch.
     mutating func transferFailed() {
         lastPair = nil
     }
 
-    /// Whether a transfer may begin now for another reason than digests; counts it.
+    /// Returns whether a transfer unrelated to digests may start now, and counts it.
     mutating func mayTransfer(now: Duration) -> Bool {
         guard now >= nextAllowed else { return false }
         nextAllowed = now + Self.pause

@@ -1,43 +1,42 @@
-/// What a transfer over TCP carries, as flags of its first message.
+/// The contents of a state transfer, as flags of its first message.
 struct TransferSections: OptionSet, Sendable {
     let rawValue: UInt8
     static let members = TransferSections(rawValue: 1)
-    /// Operators' decisions, of all kinds that the receiver knows.
+    /// Backend overrides of all kinds that the receiver supports.
     static let decisions = TransferSections(rawValue: 2)
-    /// The living members' opinions.
+    /// The live members' health reports.
     static let opinions = TransferSections(rawValue: 4)
     static let all: TransferSections = [.members, .decisions, .opinions]
 }
 
-/// Exchanges in progress: requests over TCP that wait for their answers.
+/// The TCP requests that are awaiting a response.
 struct Exchanges: Sendable {
     enum Purpose: Sendable, Equatable {
-        /// To fetch the cluster's state for the first time.
+        /// Fetches the cluster state for the first time.
         case join
-        /// To bring the tables in line with another member's.
+        /// Reconciles the tables with another member's.
         case sync
-        /// To find out whether a member is alive that does not answer over UDP.
+        /// Probes a member that does not respond over UDP.
         case probe(slot: Int, epoch: UInt64)
-        /// To find out whether a dead member or a seed is back.
+        /// Checks whether a dead member or a seed is back.
         case revive
-        /// To find out whether TCP reaches the member whose name has this hash, for a path check.
+        /// Tests TCP connectivity to the member with this name hash, for a survey.
         case path(UInt64)
-        /// To ask the member whose name has this hash which members it reaches.
+        /// Polls the member with this name hash for its connectivity results.
         case survey(UInt64)
-        /// To ask the member whose name has this hash what names of backends resolve to.
+        /// Asks the member with this name hash to resolve backend names.
         case names(UInt64, search: Int)
-        /// To ask the member of this name for its certificates.
+        /// Requests the named member's certificates.
         case certificates(String)
-        /// To find out whether TCP reaches a member that is heard over UDP, for a link check.
+        /// Tests TCP to a member that is reachable over UDP, for a link check.
         case link
     }
 
-    /// A request that waits.
     struct Pending: Sendable {
         var id: UInt64
         var purpose: Purpose
         var address: PeerAddress
-        /// When it counts as failed even if the runner has not reported its end.
+        /// When the request counts as failed even if the runner has reported no result.
         var deadline: Duration
     }
 
@@ -46,15 +45,13 @@ struct Exchanges: Sendable {
     private var lastID: UInt64 = 0
 
     var count: Int { pending.count }
-    /// When the first one counts as failed.
+    /// The earliest deadline of any pending request.
     var nextDeadline: Duration? { pending.isEmpty ? nil : pending.map(\.deadline).min() }
 
-    /// Whether a request for this waits.
+    /// Whether a request with this purpose is pending.
     func contains(_ purpose: Purpose) -> Bool { pending.contains { $0.purpose == purpose } }
 
-    /// Notes a new request.
-    ///
-    /// - Returns: Its number, nil when too many wait.
+    /// Registers a request and returns its ID, or nil if too many are pending.
     mutating func open(_ purpose: Purpose, to address: PeerAddress, deadline: Duration) -> UInt64? {
         // Requests to join and to synchronize are always possible, however many probes are in progress.
         guard pending.count < Self.capacity || purpose == .join || purpose == .sync else { return nil }
@@ -69,7 +66,7 @@ struct Exchanges: Sendable {
         return pending.remove(at: index)
     }
 
-    /// Removes and returns a request whose time is over.
+    /// Removes and returns a request that has timed out.
     mutating func takeExpired(now: Duration) -> Pending? {
         guard let index = pending.firstIndex(where: { $0.deadline <= now }) else { return nil }
         return pending.remove(at: index)

@@ -9,9 +9,6 @@ struct SeedList: Sendable {
     private var returning: Set<PeerAddress> = []
     private var asked = 0
 
-    /// No seeds.
-    ///
-    /// - Parameter own: The node's own address.
     init(own: PeerAddress) {
         self.own = own
     }
@@ -19,10 +16,10 @@ struct SeedList: Sendable {
     /// All seeds but this node's own address.
     var others: [PeerAddress] { addresses.filter { !$0.isSamePlace(as: own) } }
 
-    /// Whether all of them led back to this node itself.
+    /// Whether every seed led back to this node.
     var allReturn: Bool { others.allSatisfy(returning.contains) }
 
-    /// Whether each of them was asked in this round.
+    /// Whether every seed has been tried in this round.
     var isRoundOver: Bool { asked >= others.count }
 
     mutating func replace(_ addresses: [PeerAddress]) {
@@ -35,13 +32,13 @@ struct SeedList: Sendable {
     /// Whether an address led back to this node when it was last tried.
     func returns(_ address: PeerAddress) -> Bool { returning.contains(address) }
 
-    /// Notes whether an address led to this node itself or to another one.
+    /// Records whether an address led to this node itself or to another one.
     mutating func note(_ address: PeerAddress, isOwn: Bool) {
         guard addresses.contains(address) else { return }
         if isOwn { returning.insert(address) } else { returning.remove(address) }
     }
 
-    /// The next seeds of this round, at most so many.
+    /// Returns up to `count` seeds not yet tried in this round.
     mutating func next(_ count: Int) -> [PeerAddress] {
         let next = others.dropFirst(asked).prefix(count)
         asked += next.count

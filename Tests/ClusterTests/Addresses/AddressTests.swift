@@ -20,7 +20,7 @@ struct AddressTests {
     }
 
     @Test(
-        "addresses keep their meaning on the way to the socket and back",
+        "addresses round-trip through socket addresses",
         arguments: ["10.0.0.5", "2001:db8::5", "::1"]
     )
     func roundTrip(ip: String) throws {
@@ -38,7 +38,7 @@ struct AddressTests {
         #expect(PeerAddress(address.socketAddress) == address)
     }
 
-    @Test("what is advertised is what is said, else what is bound to, else the source towards a seed")
+    @Test("the advertised address is the configured one, else the bound one, else the source towards a seed")
     func advertised() throws {
         #expect(try self.own("10.0.0.5", advertise: "192.0.2.9")?.advertised == self.peer("192.0.2.9"))
         #expect(try self.own("10.0.0.5")?.advertised == self.peer("10.0.0.5"))
@@ -47,12 +47,12 @@ struct AddressTests {
         #expect(!found.advertised.isUnspecified && found.advertised.port == 7_946)
     }
 
-    @Test("a seed on this host says less of the way to others than one elsewhere, wherever it stands")
+    @Test("a remote seed takes precedence over a local one in any order")
     func grounds() throws {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
         let own = OwnAddresses.hostAddresses().compactMap { $0.count == 4 ? PeerAddress(bytes: $0, port: 7_946) : nil }
         for other in own where !other.isLoopback {
-            // Packets to an address of this host leave from there: here it stands for another host's.
+            // A local address is its own source address. Here it stands in for a remote seed.
             let found = OwnAddresses(bound: bound, advertise: nil, seeds: own, isHere: { $0 != other })
             #expect(try #require(found).grounds == .wayToSeed)
             #expect(found?.advertised == other)
@@ -62,7 +62,7 @@ struct AddressTests {
         }
         let loopback = try #require(try self.own("0.0.0.0", seeds: [self.peer("127.0.0.1")]))
         #expect(loopback.grounds == .defaultRoute)
-        // From a socket of IPv4 there is no way to a seed of IPv6.
+        // An IPv4 socket has no route to an IPv6 seed.
         #expect(try self.own("0.0.0.0", seeds: [self.peer("2001:db8::1")])?.grounds == .defaultRoute)
         #expect(try self.own("10.0.0.5")?.grounds == .given)
         #expect(try self.own("0.0.0.0", advertise: "192.0.2.9")?.grounds == .given)
@@ -83,7 +83,7 @@ struct AddressTests {
     }
 
     @Test(
-        "what the host still has stays, what it has lost is followed",
+        "the advertised address changes only when the host loses it",
         arguments: [
             ("10.0.0.1", "10.0.0.2", ["10.0.0.1", "10.0.0.2"], "10.0.0.1"),
             ("10.0.0.1", "10.0.0.2", ["10.0.0.2"], "10.0.0.2"),
@@ -100,7 +100,7 @@ struct AddressTests {
         #expect(try new.keeping(old, hostAddresses: bytes).all == [self.peer(expected)])
     }
 
-    @Test("each of two addresses is followed by itself, and better grounds count for the first")
+    @Test("both addresses are tracked separately, and a stronger reason changes the primary")
     func followsBoth() throws {
         let bound = try SocketAddress(ipAddress: "::", port: 7_946)
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
@@ -114,7 +114,7 @@ struct AddressTests {
         #expect(better.keeping(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).all == [next, four])
     }
 
-    @Test("the address of the other IP version is that of the same interface, and no link-local one")
+    @Test("the secondary address is on the same interface and is not link-local")
     func sibling() throws {
         func address(_ interface: String, _ ip: String) throws -> HostAddress {
             HostAddress(interface: interface, bytes: try self.peer(ip).bytes)
@@ -132,7 +132,7 @@ struct AddressTests {
         #expect(HostAddress.all().contains { $0.bytes == [127, 0, 0, 1] })
     }
 
-    @Test("a socket reaches the families that it is open to")
+    @Test("a socket reaches only the address families that it is bound for")
     func reach() throws {
         let (four, six) = (try self.peer("10.0.0.1"), try self.peer("2001:db8::1"))
         for (bound, reachesFour, reachesSix) in [("0.0.0.0", true, false), ("::", true, true), ("::1", false, true)] {
@@ -145,7 +145,7 @@ struct AddressTests {
     }
 }
 
-@Suite("Seed book")
+@Suite("Seed table")
 struct SeedBookTests {
     private typealias Failure = HostLookup.Failure
 
@@ -161,7 +161,7 @@ struct SeedBookTests {
 
     private let seeds = ["a", "b"].map { ClusterSettings.Seed(host: $0, port: 7_946) }
 
-    @Test("until a name is found, somebody unknown stands for it")
+    @Test("an unresolved seed is represented by a placeholder")
     func standsIn() throws {
         var book = SeedBook(self.seeds)
         #expect(try book.addresses(for: self.own()).map(\.isUnspecified) == [true])
@@ -180,7 +180,7 @@ struct SeedBookTests {
         #expect(book.isIncomplete)
     }
 
-    @Test("what was known stays when a name is not found any more, and changes when it moves")
+    @Test("addresses survive a failed lookup and follow a changed one")
     func remembers() throws {
         var book = SeedBook(self.seeds)
         _ = book.receive(
@@ -197,7 +197,7 @@ struct SeedBookTests {
         #expect(try book.addresses(for: self.own()) == [self.peer("10.0.0.2"), self.peer("10.0.0.4")])
     }
 
-    @Test("the node itself, the unreachable and the doubled are left out")
+    @Test("local, unreachable and duplicate addresses are excluded")
     func leavesOut() throws {
         var book = SeedBook(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
@@ -210,7 +210,7 @@ struct SeedBookTests {
         #expect(try book.addresses(for: self.own()).isEmpty)
     }
 
-    @Test("a seed of this host stays one while the interface is down")
+    @Test("a local seed stays local while its interface is down")
     func ownSeed() throws {
         var book = SeedBook(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
@@ -223,7 +223,7 @@ struct SeedBookTests {
         #expect(book.isHere(own) && !book.isHere(other))
     }
 
-    @Test("a literal is found without asking anybody; nonsense is not found")
+    @Test("an IP literal resolves without DNS, and an invalid name fails")
     func looksUp() throws {
         func found(_ host: String) throws -> [PeerAddress] {
             try SeedBook.addresses(of: .init(host: host, port: 7_946))

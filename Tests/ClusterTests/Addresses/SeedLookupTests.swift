@@ -7,7 +7,7 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Looking seeds up", .timeLimit(.minutes(3)))
+@Suite("Seed lookup", .timeLimit(.minutes(3)))
 struct SeedLookupTests {
     private let seeds = [ClusterSettings.Seed(host: "a", port: 1)]
 
@@ -20,7 +20,7 @@ struct SeedLookupTests {
         return SeedLookup(eventLoop: loop, settings: settings)
     }
 
-    @Test("what was found is told on the event loop")
+    @Test("results are delivered on the event loop")
     func finds() async throws {
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let lookup = self.lookup(loop) { seeds in
@@ -35,9 +35,9 @@ struct SeedLookupTests {
         try await loop.submit { lookup.close() }.get()
     }
 
-    @Test("a resolver that takes longer than the node's life finds nobody to tell")
+    @Test("a lookup that outlives the node is discarded")
     func outlives() async throws {
-        // NIO ends the process in strict mode, and complains otherwise, when a loop that has ended is told something.
+        // Scheduling on a stopped event loop crashes in NIO's strict mode and logs an error otherwise.
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()
         let gate = DispatchSemaphore(value: 0)
@@ -57,7 +57,7 @@ struct SeedLookupTests {
         gate.signal()
         try await isFound.until { $0 }
     }
-    @Test("however many look-ups hang, decisions are kept on disk")
+    @Test("hung lookups do not block saving overrides")
     func others() async throws {
         let loop = MultiThreadedEventLoopGroup.singleton.next()
         let gate = DispatchSemaphore(value: 0)
@@ -66,7 +66,7 @@ struct SeedLookupTests {
             return .init(addresses: [], hostAddresses: [])
         }
         let hanging = (0..<NIOSingletons.blockingPoolThreadCountSuggestion).map { _ in lookup.look(up: self.seeds) }
-        // Where DecisionKeeper reads and writes.
+        // The shared thread pool must still be available.
         try await NIOThreadPool.singleton.runIfActive {}
         for _ in hanging { gate.signal() }
         for found in hanging { _ = try await found.get() }

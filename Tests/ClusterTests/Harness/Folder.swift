@@ -5,7 +5,7 @@ import Testing
 
 @testable import Cluster
 
-/// A temporary folder, which is removed with this object.
+/// A temporary directory, which is removed with this object.
 final class Folder: Sendable {
     let path: String
 
@@ -20,7 +20,7 @@ final class Folder: Sendable {
         rmdir(self.path)
     }
 
-    /// The names of the files in it.
+    /// The names of the files in the directory.
     var names: [String] {
         guard let folder = opendir(self.path) else { return [] }
         defer { closedir(folder) }
@@ -41,12 +41,12 @@ final class Folder: Sendable {
         return "\(self.path)/\(name)"
     }
 
-    /// Makes a folder in it.
+    /// Creates a subdirectory.
     func makeFolder(_ name: String) throws {
         try #require(mkdir("\(self.path)/\(name)", 0o755) == 0)
     }
 
-    /// Writes a key file with the keys of these numbers, of which the first one seals.
+    /// Writes a key file with the keys generated from these seeds, sealing key first.
     @discardableResult
     func writeKeys(_ numbers: UInt64..., name: String = "cluster.key") throws -> ClusterSettings.Security {
         let texts = numbers.map { number in

@@ -46,7 +46,7 @@ final class Listener: Sendable {
         return try Listener(channel: channel, record: record, connections: connections)
     }
 
-    /// Closes it with all its connections.
+    /// Closes the listener and all connections.
     func close() async {
         let connections = self.connections.withLockedValue { $0 }
         for channel in [self.channel] + connections { try? await channel.close() }

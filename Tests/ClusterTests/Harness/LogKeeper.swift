@@ -1,7 +1,7 @@
 import Logging
 import NIOConcurrencyHelpers
 
-/// Keeps what is logged.
+/// Records log lines.
 final class LogKeeper: Sendable {
     private let kept = Watched<[String]>([])
 

@@ -1,8 +1,10 @@
 import NIOCore
 
-/// Places for nodes whose port is known before they start, or which start a second time.
+/// Addresses for nodes that restart or whose port must be known in advance.
 enum Loopback {
-    /// An address of one test's own: on 127.0.0.1 another test's client may be given a free port before a node takes it.
+    /// A loopback address reserved for one test.
+    ///
+    /// On 127.0.0.1, another test's client could take the port first.
     static func host() -> String {
         "127.\(Int.random(in: 1...254)).\(Int.random(in: 0...255)).\(Int.random(in: 1...254))"
     }

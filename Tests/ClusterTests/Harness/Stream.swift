@@ -3,7 +3,7 @@ import NIOPosix
 
 @testable import Cluster
 
-/// A TCP connection on which a test sends any bytes, and which keeps the received ones.
+/// A raw TCP connection that records the bytes it receives.
 final class Stream: Sendable {
     let received: Watched<[UInt8]>
     let isClosed: Watched<Bool>

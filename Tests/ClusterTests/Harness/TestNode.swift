@@ -9,7 +9,7 @@ import ServiceLifecycle
 
 /// A node of a test's cluster, which records what it learns.
 final class TestNode: Sendable {
-    /// All that the node's hooks were told.
+    /// The events that the node's hooks received.
     struct Told: Sendable {
         var views: [ClusterView] = []
         var loads: [MemberIdentity: [LoadReport]] = [:]
@@ -21,14 +21,14 @@ final class TestNode: Sendable {
         var names: [String] = []
         /// The hashes of other members' certificate records.
         var digests: [String: UInt64] = [:]
-        /// The decisions in force at the moment when the node had joined.
+        /// The active overrides at the moment when the node had joined.
         var decisionsWhenJoined: [Decision] = []
 
         var view: ClusterView? { self.views.last }
-        /// Which backends operators added and removed.
+        /// The overrides that add or remove backends.
         var additions: [Decision] { (self.view?.decisions ?? []).filter { $0.kind == .addition } }
 
-        /// The names of the living members but the node itself.
+        /// The names of the other live members.
         var others: [String] {
             self.view?.living.map(\.identity.name).filter { $0 != self.view?.own.name } ?? []
         }
@@ -42,9 +42,9 @@ final class TestNode: Sendable {
     let told = Watched(Told())
     let load = NIOLockedValueBox(LoadReport())
     let opinions = NIOLockedValueBox<[Opinion]>([])
-    /// The answers of its name servers.
+    /// The node's simulated DNS results.
     let names = NIOLockedValueBox<[NameList.Question: NameList]>([:])
-    /// Its answer to requests for certificates, which follows the question.
+    /// The certificate response, which is appended to the echoed request.
     let certificates = NIOLockedValueBox<[UInt8]?>(nil)
     let service: ClusterService
     let log = LogKeeper()
@@ -114,7 +114,7 @@ final class TestNode: Sendable {
         hooks.certificates = { question, _ in certificates.withLockedValue { $0.map { question + $0 } } }
         hooks.onCertificateDigest = { name, digest in told.change { $0.digests[name] = digest } }
         hooks.nameList = { question in lists.withLockedValue { $0[question] } }
-        // Answers with the question and the node's name; an empty question gets no answer.
+        // Echoes the request with the node's name appended. An empty request gets no response.
         hooks.onInquiry = { $0.isEmpty ? nil : $0 + Array(name.utf8) }
         hooks.sampleLoad = { _ in load.withLockedValue { $0 } }
         hooks.sampleOpinions = { _ in opinions.withLockedValue { $0 } }
@@ -160,14 +160,14 @@ final class TestNode: Sendable {
         try await self.told.until { $0.others == names.sorted() }
     }
 
-    /// Waits until a decision is in force here.
+    /// Waits until an override is active here.
     func untilDecided(_ subject: Decision.Subject, _ value: UInt32?) async throws {
         try await self.told.until { told in
             told.view.map { $0.decisions.first { $0.subject == subject }?.value == value } ?? false
         }
     }
 
-    /// Waits until exactly this is decided here about which backends pools have.
+    /// Waits until exactly these backend additions and removals are active.
     func untilListed(_ changes: [Decision.Subject: UInt32]) async throws {
         try await self.told.until { told in
             told.additions.count == changes.count && told.additions.allSatisfy { changes[$0.subject] == $0.value }

@@ -4,10 +4,9 @@ import NIOPosix
 
 @testable import Cluster
 
-/// Translates addresses in front of one node, for UDP and TCP: what is sent to its address reaches the node behind it.
+/// A NAT in front of one node, for UDP and TCP.
 ///
-/// Each peer reaches the node from another address of the translator, as when both addresses are translated. So the node sees
-/// none of the peers' real addresses, and they do not see the node's.
+/// Source and destination are both translated, so neither the node nor its peers see each other's real addresses.
 final class Translator: Sendable {
     /// The address for peers, which is the same for UDP and TCP.
     let address: SocketAddress
@@ -150,7 +149,7 @@ final class Translator: Sendable {
         }
     }
 
-    /// Hands a connection's bytes on to another.
+    /// Forwards one connection's bytes to another.
     private final class Pipe: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
 

@@ -32,7 +32,7 @@ final class Watched<Value: Sendable>: Sendable {
         for continuation in ready { continuation.resume(returning: value) }
     }
 
-    /// Waits until the value is as wanted, or the test has taken too long.
+    /// Waits until the value satisfies the predicate or the test times out.
     @discardableResult
     func until(_ isWanted: @escaping @Sendable (Value) -> Bool) async throws -> Value {
         let id = self.state.withLockedValue { state in

@@ -4,7 +4,7 @@ import NIOPosix
 
 @testable import Cluster
 
-/// A UDP socket that sends any bytes, and that keeps and forwards the received datagrams.
+/// A raw UDP socket that records and forwards the datagrams it receives.
 final class Wire: Sendable {
     let address: SocketAddress
     /// All received datagrams.

@@ -7,7 +7,7 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Files of decisions")
+@Suite("Override files")
 struct DecisionFileTests {
     private func decision(_ backend: String, value: UInt32? = 1, time: UInt64 = 5) -> Decision {
         Decision(
@@ -22,7 +22,7 @@ struct DecisionFileTests {
         DecisionFile(.override, in: folder.path, nodeName: name)
     }
 
-    /// A text with a checksum that is right.
+    /// File contents with a valid checksum.
     private func whole(_ heading: String, _ lines: String...) -> String {
         let body = ([heading] + lines).map { $0 + "\n" }.joined()
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
@@ -30,7 +30,7 @@ struct DecisionFileTests {
         return body + "end \(lines.count) \(String(hash, radix: 16))\n"
     }
 
-    @Test("lines of a later release stay where they are, and all others count")
+    @Test("lines from a newer release are preserved, and the rest apply")
     func laterLines() throws {
         let folder = try Folder()
         let others = [
@@ -58,22 +58,22 @@ struct DecisionFileTests {
         #expect(folder.names == ["overrides-one.txt.damaged"])
     }
 
-    @Test("a file of a form that only a later release knows is left alone, and not replaced while it is there")
+    @Test("a file in a newer format is never overwritten")
     func laterForm() throws {
         let folder = try Folder()
         let text = self.whole("apus overrides 2", "drain 1 5.0 - one api b")
         let path = try folder.write("overrides-one.txt", text)
         let file = self.file(folder)
-        #expect(file.read(isHeir: true).own == .unreadable("only a later release understands it"))
+        #expect(file.read(isHeir: true).own == .unreadable("written by a newer release"))
         let trouble = file.write(DecisionText([self.decision("a")]), isGuarded: true)
-        #expect(trouble?.hasPrefix("\(path): it could not be read, and is left alone") == true)
+        #expect(trouble?.hasPrefix("\(path): not overwriting an unreadable file") == true)
         #expect(try NamedFile(path: path, sizeMax: 1_000).bytes == Array(text.utf8))
         try #require(unlink(path) == 0)
         #expect(file.write(DecisionText([self.decision("a")]), isGuarded: true) == nil)
         #expect(file.read(isHeir: true).text.decisions == [self.decision("a")])
     }
 
-    @Test("what is no file is left alone")
+    @Test("a directory at the file's path is left untouched")
     func noFile() throws {
         let folder = try Folder()
         try folder.makeFolder("overrides-one.txt")
@@ -81,7 +81,7 @@ struct DecisionFileTests {
         #expect(folder.names == ["overrides-one.txt"])
     }
 
-    @Test("a node of a new name finds what others left, but for what cannot be read, and leaves their files alone")
+    @Test("a renamed node adopts other nodes' readable files without changing them")
     func newName() throws {
         let folder = try Folder()
         #expect(self.file(folder, "a").write(DecisionText([self.decision("a")]), isGuarded: false) == nil)
@@ -90,16 +90,16 @@ struct DecisionFileTests {
         try folder.write("other.txt", self.whole("apus overrides 1", "drain 1 5.0 - one api other"))
         let names = folder.names
         let found = self.file(folder, "new").read(isHeir: true)
-        // The newer file comes first if a second has begun between the two writes.
+        // The order depends on whether both writes fell in the same second.
         let others = ["overrides-a.txt", "overrides-b.txt"]
         #expect([.missing(others: others), .missing(others: others.reversed())].contains(found.own))
         #expect(Set(found.text.decisions) == [self.decision("a"), self.decision("b")])
         #expect(folder.names == names)
-        // Who has a file of its own needs no others.
+        // A node with its own file ignores the others.
         #expect(self.file(folder, "a").read(isHeir: true).text.decisions == [self.decision("a")])
     }
 
-    @Test("a file that is older than the memory of what was taken back is left out beside a later one")
+    @Test("a file that trails the newest by more than the tombstone retention is skipped")
     func longAgo() throws {
         let folder = try Folder()
         let old = self.file(folder, "old")
@@ -107,13 +107,13 @@ struct DecisionFileTests {
         let age = Int(GossipSettings().tombstoneMemory / .seconds(1)) + 1
         var times = [timespec(tv_sec: time(nil) - age, tv_nsec: 0), timespec(tv_sec: time(nil) - age, tv_nsec: 0)]
         try #require(utimensat(AT_FDCWD, old.path, &times, 0) == 0)
-        // The only one there is counts, however old it is.
+        // A sole file is used regardless of age.
         #expect(self.file(folder, "new").read(isHeir: true).text.decisions == [self.decision("a")])
         #expect(self.file(folder, "b").write(DecisionText([self.decision("b")]), isGuarded: false) == nil)
         #expect(self.file(folder, "new").read(isHeir: true).text.decisions == [self.decision("b")])
     }
 
-    @Test("without a cluster a node takes over what is left when no other node uses the folder")
+    @Test("a standalone node adopts files only if no other node uses the directory")
     func sharedFolder() async throws {
         let folder = try Folder()
         let loop = MultiThreadedEventLoopGroup.singleton.next()

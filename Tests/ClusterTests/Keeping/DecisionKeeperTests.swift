@@ -6,7 +6,7 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Keeping decisions", .timeLimit(.minutes(3)))
+@Suite("Override persistence", .timeLimit(.minutes(3)))
 struct DecisionKeeperTests {
     private func keeper(
         _ folder: Folder,
@@ -23,7 +23,7 @@ struct DecisionKeeperTests {
         )
     }
 
-    /// What the file has.
+    /// The overrides on disk.
     private func saved(_ folder: Folder) -> [Decision] {
         DecisionFile(.override, in: folder.path, nodeName: "one").read(isHeir: false).text.decisions
     }
@@ -39,7 +39,7 @@ struct DecisionKeeperTests {
         }
     }
 
-    @Test("the last word is what is kept, however many come at once")
+    @Test("the last of many rapid changes is saved")
     func keepsLast() async throws {
         let folder = try Folder()
         let keeper = self.keeper(folder)
@@ -51,11 +51,11 @@ struct DecisionKeeperTests {
         #expect(trouble == nil)
         #expect(self.saved(folder) == self.decisions(500))
         #expect(folder.names == ["overrides-one.txt"])
-        // The first, and the last of those that came while it was written.
+        // One write for the first change, and one for all that arrived during it.
         #expect(keeper.writes == 2)
     }
 
-    @Test("a disk that hangs keeps nobody waiting for ever, and what it takes later is kept")
+    @Test("waiting for a hung disk times out, and later changes are saved")
     func hangs() async throws {
         let folder = try Folder()
         let keeper = self.keeper(folder, patience: .milliseconds(10))
@@ -67,9 +67,9 @@ struct DecisionKeeperTests {
             keeper.keep(self.decisions(1)) { _ in }
             return keeper.whenKept(.override)
         }.get()
-        #expect(trouble == "\(path): the disk does not answer")
+        #expect(trouble == "\(path): disk I/O timed out")
         try await loop.flatSubmit { keeper.close() }.get()
-        // Now it fails, and what came meanwhile is written to a file.
+        // The write now fails, and the queued change goes to a regular file.
         try await loop.submit { keeper.keep(self.decisions(2)) { _ in } }.get()
         let reader = open(path + ".new", O_RDONLY | O_NONBLOCK)
         defer { close(reader) }
@@ -78,7 +78,7 @@ struct DecisionKeeperTests {
         }
     }
 
-    @Test("a disk that hangs keeps no node from starting, and its file is not replaced")
+    @Test("a hung disk does not block startup, and the file is not overwritten")
     func hangsAtStart() async throws {
         let folder = try Folder()
         let keeper = self.keeper(folder, patience: .milliseconds(200))
@@ -88,17 +88,17 @@ struct DecisionKeeperTests {
         try #require(mkfifo(path, 0o600) == 0)
         defer { close(open(path, O_RDWR)) }
         let found = try await keeper.find()
-        #expect(found.map(\.own) == [.unreadable("the disk does not answer"), .unreadable("the disk does not answer")])
+        #expect(found.map(\.own) == [.unreadable("disk I/O timed out"), .unreadable("disk I/O timed out")])
         let trouble = try await loop.flatSubmit {
             _ = keeper.restore(found, log: LogKeeper().logger)
             keeper.keep(self.decisions(1)) { _ in }
             return keeper.whenKept(.override)
         }.get()
-        #expect(trouble?.contains("it could not be read, and is left alone") == true)
+        #expect(trouble?.contains("not overwriting an unreadable file") == true)
         #expect(folder.names == ["overrides-one.txt"])
     }
 
-    @Test("what could not be written is written when there is room again")
+    @Test("a failed write is retried once space is available")
     func retries() async throws {
         let folder = try Folder()
         let keeper = self.keeper(folder, retryPause: .milliseconds(10))
@@ -113,13 +113,13 @@ struct DecisionKeeperTests {
         }
     }
 
-    @Test("a folder that cannot be written to is told of, once for each attempt")
+    @Test("each failed write is reported once")
     func tellsFailure() async throws {
         let folder = try Folder()
         let keeper = self.keeper(folder)
         let failures = Watched<[String]>([])
         let path = "\(folder.path)/overrides-one.txt"
-        // A folder stands where the draft has to be.
+        // A directory blocks the temporary file's path.
         try folder.makeFolder("overrides-one.txt.new")
         let trouble = try await keeper.eventLoop.flatSubmit {
             keeper.keep(self.decisions(1)) { reason in failures.change { $0.append(reason) } }

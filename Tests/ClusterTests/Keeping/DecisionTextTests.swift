@@ -4,7 +4,7 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Text of decisions")
+@Suite("Override file format")
 struct DecisionTextTests {
     private func decisions(_ generator: inout InputMaker) -> [Decision] {
         let names = ["", "api", "10.0.1.10:8000", "[::1]:80", "with space", "ü 100%\n", "%", "-", "a/../b"]
@@ -26,7 +26,7 @@ struct DecisionTextTests {
         }
     }
 
-    @Test("what was written is read")
+    @Test("overrides round-trip")
     func roundTrials() async throws {
         let others = ["", "max_connections 5 1.0 - a web b", "drain 1 1.0 - one api b more", "end 7 0"]
             .map { Array($0.utf8) }
@@ -36,7 +36,7 @@ struct DecisionTextTests {
         }
     }
 
-    @Test("a line is a decision, or is kept for a later release; and written it is read alike")
+    @Test("every line is parsed or preserved, and round-trips")
     func lineTrials() async throws {
         let lines = [
             "drain 1 1764057600000.0 - lb%201 api 10.0.1.10:8000", "weight - 5.1 99 %% a b", "weight 256 0.0 - % % %",
@@ -54,7 +54,7 @@ struct DecisionTextTests {
         }
     }
 
-    @Test("the form is the one that is described")
+    @Test("the output matches the documented format")
     func form() {
         let drain = Decision(
             subject: Decision.Subject(pool: "api", backend: "10.0.1.10:8000", property: .drain),
@@ -70,7 +70,7 @@ struct DecisionTextTests {
         #expect(lines[2].hasPrefix("end 1 "))
     }
 
-    @Test("a file that was cut off or changed anywhere is known to be damaged")
+    @Test("any truncation or modification is detected")
     func damage() throws {
         var generator = InputMaker(seed: 4)
         let whole = DecisionText(self.decisions(&generator) + self.decisions(&generator)).bytes(.override)
@@ -82,7 +82,7 @@ struct DecisionTextTests {
         }
     }
 
-    @Test("a changed text is refused")
+    @Test("mutated contents are rejected")
     func damageTrials() async throws {
         try await tryInputs(500) { maker in
             let whole = DecisionText(self.decisions(&maker)).bytes(.override)
@@ -93,7 +93,7 @@ struct DecisionTextTests {
         }
     }
 
-    @Test("no node's name leads out of the folder", arguments: ["../x", "a/b", ".", "..", "", "ü", "a b"])
+    @Test("node names cannot escape the state directory", arguments: ["../x", "a/b", ".", "..", "", "ü", "a b"])
     func fileNames(name: String) {
         let path = DecisionFile(.override, in: "state", nodeName: name).path
         #expect(path.hasPrefix("state/overrides-"))

@@ -6,11 +6,11 @@ import Testing
 
 @testable import Cluster
 
-@Suite("A disk that is full", .timeLimit(.minutes(3)))
+@Suite("Full disk", .timeLimit(.minutes(3)))
 struct FullDiskTests {
     private let weight = Decision.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
 
-    @Test("what does not fit is told of and holds; the old file stays, and the next decision is kept")
+    @Test("an unsaved override is logged and applies, the old file survives, and the next save works")
     func recover() async throws {
         let folder = try Folder()
         let node = try TestNode("one", stateDirectory: folder.path)
@@ -20,10 +20,10 @@ struct FullDiskTests {
             #expect(await node.service.whenKept(.override) == nil)
             let path = "\(folder.path)/overrides-one.txt"
             let old = try NamedFile(path: path, sizeMax: 10_000).bytes
-            // The draft beside the file has no room.
+            // Make writes to the temporary file fail with ENOSPC.
             try #require(symlink("/dev/full", path + ".new") == 0)
             #expect(await node.service.decide(self.weight, value: 2))
-            try await node.log.until("decisions are not kept", "write: No space left on device")
+            try await node.log.until("cannot save overrides", "write: No space left on device")
             #expect(await node.service.whenKept(.override) == "\(path): write: No space left on device")
             #expect(try NamedFile(path: path, sizeMax: 10_000).bytes == old)
             try await node.untilDecided(self.weight, 2)

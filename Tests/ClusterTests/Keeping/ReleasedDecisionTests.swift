@@ -4,9 +4,9 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Decisions that a release kept")
+@Suite("Overrides saved by earlier releases")
 struct ReleasedDecisionTests {
-    @Test("they are found and mean what they meant, and are kept so that it can read them", arguments: Release.allCases)
+    @Test("saved overrides keep their meaning and are rewritten compatibly", arguments: Release.allCases)
     func reading(release: Release) throws {
         let (folder, file) = (try Folder(), "overrides-Lone_node.1.txt")
         let text = try release.text(of: "kept/\(file)")

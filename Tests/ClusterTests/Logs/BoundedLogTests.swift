@@ -4,9 +4,9 @@ import Testing
 
 @testable import Cluster
 
-@Suite("Bounded log")
+@Suite("Deduplicating log")
 struct BoundedLogTests {
-    @Test("what lasts is said when it begins, each hour, and when it is over, with how often it happened")
+    @Test("an ongoing error is logged at its start, hourly, and at its end with a count")
     func lasts() {
         let keeper = LogKeeper()
         var log = BoundedLog(keeper.logger)
@@ -18,12 +18,12 @@ struct BoundedLogTests {
         log.flush(now: .seconds(3_758))
         #expect(keeper.lines.count == 2)
         log.flush(now: .seconds(3_759))
-        #expect(keeper.lines.last == "notice: no more: cannot look up seed=a suppressed=99")
+        #expect(keeper.lines.last == "notice: resolved: cannot look up seed=a suppressed=99")
         log.say(.lookup, .warning, "cannot look up", ["seed": "b"], now: .seconds(3_760))
         #expect(keeper.lines.last == "warning: cannot look up seed=b")
     }
 
-    @Test("what happened once needs no word when it is over")
+    @Test("a single occurrence logs no resolution")
     func happensOnce() {
         let keeper = LogKeeper()
         var log = BoundedLog(keeper.logger)
@@ -32,7 +32,7 @@ struct BoundedLogTests {
         #expect(keeper.lines == ["error: broke "])
     }
 
-    @Test("sources have lines of their own, until there are too many")
+    @Test("sources are logged separately up to a limit")
     func sources() {
         let keeper = LogKeeper()
         var log = BoundedLog(keeper.logger)

@@ -11,7 +11,7 @@ struct FrameBufferTests {
         return buffer.next()
     }
 
-    @Test("a frame is put together from whatever pieces it comes in", arguments: 1...20)
+    @Test("a frame is reassembled from chunks of any size", arguments: 1...20)
     func pieces(size: Int) {
         let frame = (0..<50).map { UInt8($0) }
         let bytes = Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
@@ -29,14 +29,14 @@ struct FrameBufferTests {
         #expect(events == [.begun(Array(frame[..<10])), .complete(frame)])
     }
 
-    @Test("a frame shorter than a beginning is its own beginning")
+    @Test("a frame shorter than the header size is returned whole as the header")
     func short() {
         var buffer = FrameBuffer(sizeMax: 50, beginningSize: 10)
         #expect(self.progress(&buffer, [0, 0, 0, 2, 7, 8]) == .begun([7, 8]))
         #expect(buffer.next() == .complete([7, 8]))
     }
 
-    @Test("a frame that claims to be too long, or empty, is refused by its length alone")
+    @Test("an empty or oversized frame is rejected by its length prefix")
     func limits() {
         for (length, isTaken) in [([0, 0, 0, 50], true), ([0, 0, 0, 51], false), ([255, 255, 255, 255], false)]
             as [([UInt8], Bool)]
@@ -49,7 +49,7 @@ struct FrameBufferTests {
         #expect(self.progress(&buffer, [0, 0, 0, 0]) == .oversized)
     }
 
-    @Test("whatever comes is a frame within its limit, found as soon as it is whole, or refused by its length")
+    @Test("any input yields a frame as soon as it is complete, or is rejected by its length")
     func frameTrials() async throws {
         try await tryInputs(2_000) { maker in
             let (sizeMax, beginningSize) = (1 + maker.below(80), 1 + maker.below(40))

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gossip
 
-/// What only several machines show together.
+/// Behaviour that needs several gossip machines.
 @Suite struct ClusterTests {
     private func cluster(_ count: Int, seed: UInt64, loss: Double = 0, sendsLoad: Bool = true) -> MiniNetwork {
         var network = MiniNetwork(seed: seed)
@@ -158,7 +158,7 @@ import Testing
         #expect(Set(network.nodes.map(\.machine.digest.members)).count == 1)
         network.packets = 0
         network.run(for: .seconds(10))
-        // Two probes with their answers and one digest a second each.
+        // Each node sends two probes, two acks and one digest per second.
         #expect(network.packets <= 10 * 10 * 6)
     }
 }

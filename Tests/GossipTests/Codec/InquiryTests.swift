@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-/// Questions of the members' programs, which gossip only passes on.
+/// Application-level queries, which are opaque to gossip.
 @Suite struct InquiryTests {
     @Test func a_question_and_its_answer_are_told_apart() {
         let settings = GossipSettings()
@@ -14,7 +14,7 @@ import Testing
         #expect(Inquiry.payload(answering: [UInt8](repeating: 0, count: 4 << 20), settings: settings) == nil)
     }
 
-    /// So do members of earlier releases, to which its kind is one that they skip.
+    /// Older releases behave the same way, since they skip the unknown message kind.
     @Test func the_gossip_itself_makes_nothing_of_a_question() {
         var script = Script.running(1)
         let question = Inquiry.payload(asking: [1], settings: GossipSettings())

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-@Suite("How long a backend is up, in packets")
+@Suite("Backend uptime encoding")
 struct OpinionCodingTests {
     private func opinion(_ key: UInt64, upFor: UInt32?) -> Opinion {
         Opinion(key: .init(rawValue: key), isUp: true, streak: 2, ageMilliseconds: 40, upForMilliseconds: upFor)
@@ -27,7 +27,7 @@ struct OpinionCodingTests {
     }
 
     @Test(
-        "it comes over as it is",
+        "uptimes round-trip",
         arguments: [[nil], [0], [nil, 5, nil], [UInt32.max, 1, 127, 128], []] as [[UInt32?]]
     )
     func roundTrip(times: [UInt32?]) throws {
@@ -44,16 +44,16 @@ struct OpinionCodingTests {
         #expect(identity == owner && read == opinions)
     }
 
-    @Test("members that know nothing of it and those that do understand one another")
+    @Test("the uptime field is compatible with older releases")
     func compatible() throws {
         let told = try self.body([self.opinion(1, upFor: 500), self.opinion(2, upFor: nil)])
         let untold = try self.body([self.opinion(1, upFor: nil), self.opinion(2, upFor: nil)])
-        // What is new comes after everything that was there before, so whoever stops there reads the same.
+        // The new field follows all older ones, so an older reader sees the same bytes.
         #expect(told.starts(with: untold) && told.count > untold.count)
         #expect(try self.read(untold)?.opinions.map(\.upForMilliseconds) == [nil, nil])
     }
 
-    @Test("what is cut off or out of range spoils the message, and nothing traps")
+    @Test("a truncated or out-of-range uptime invalidates the message without trapping")
     func malformed() throws {
         let told = try self.body([self.opinion(1, upFor: 500), self.opinion(2, upFor: 700)])
         #expect(try self.read(Array(told.dropLast())) == nil)
@@ -62,7 +62,7 @@ struct OpinionCodingTests {
         #expect(try self.read(untold + [0x81, 0x80, 0x80, 0x80, 0x10]) == nil)
     }
 
-    @Test("time passes on the way: in what is told again, and in what is handed to those who join")
+    @Test("uptimes advance in repeated and forwarded reports")
     func ages() {
         var own = OwnLoad()
         own.update([self.opinion(1, upFor: 500), self.opinion(2, upFor: .max)], now: .seconds(10), max: 10)
@@ -74,7 +74,7 @@ struct OpinionCodingTests {
         #expect(fresh.map(\.upForMilliseconds) == [3_500, nil])
     }
 
-    @Test("packets stay within their limit however long backends are up")
+    @Test("packets stay within the size limit for any uptime")
     func limit() throws {
         var own = OwnLoad()
         own.update((0..<500 as Range<UInt64>).map { self.opinion($0, upFor: .max) }, now: .zero, max: 1_000)

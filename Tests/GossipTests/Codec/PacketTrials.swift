@@ -3,9 +3,9 @@ import Testing
 
 @testable import Gossip
 
-/// Payloads that no machine made: none may trap, none may change anything without bound.
+/// Fuzzed payloads must not trap or cause unbounded growth.
 @Suite struct PacketTrials {
-    /// A payload with a bit of everything.
+    /// A payload with many kinds of message.
     private static let sample = [UInt8].payload { writer in
         writer.ping(Ping(sequence: 5, target: Script.ownTarget, wantsRecord: true))
         writer.member(Script.record(1, .suspect, 3, accuser: 2))
@@ -40,13 +40,15 @@ import Testing
         )
     }
 
-    /// The sample with some changes, or bytes at random behind a good beginning.
+    /// The mutated sample, or random bytes after a valid prefix.
     private static func payload(_ maker: inout InputMaker) -> [UInt8] {
         if maker.chance(50) { return maker.mutated(sample, pieces: ["\0", "\u{1}", "\u{7F}", "\u{7F}\u{7F}"]) }
         return [PayloadFormat.version, UInt8(maker.below(18))] + maker.bytes(below: 120)
     }
 
-    /// Writes a message as a machine does; false for one that only the machine itself writes.
+    /// Re-encodes a message.
+    ///
+    /// Returns false for kinds that only the machine can write.
     private static func write(_ said: Said, _ writer: inout PayloadWriter) -> Bool {
         switch said {
         case .ping(let ping): writer.ping(ping)

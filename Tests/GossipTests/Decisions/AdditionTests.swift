@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gossip
 
-/// Which backends operators added and removed.
+/// Overrides that add or remove backends.
 @Suite struct AdditionTests {
     private let subject = Decision.Subject(pool: "web", backend: "10.0.0.7:8000", property: .presence)
 
@@ -12,7 +12,7 @@ import Testing
         return Decision(subject: subject, value: value, time: time, origin: origin)
     }
 
-    /// A node that knows members, of which each has said what it understands.
+    /// A running node whose peers have announced these protocol numbers.
     private func running(understanding numbers: UInt8?...) -> Script {
         var script = Script.running(numbers.count)
         for (index, number) in numbers.enumerated() {
@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func a_member_of_an_earlier_release_is_told_nothing_that_it_does_not_know() throws {
-        // The third one has not said yet what it understands.
+        // The third member has not announced a protocol number.
         var script = running(understanding: 3, 4, nil)
         script.step(.decide(subject, value: Decision.removed, expiry: nil))
         for sequence in 2..<200 as Range<UInt64> {
@@ -98,7 +98,7 @@ import Testing
 
     @Test func news_that_nobody_understands_wakes_nobody_and_waits() throws {
         var script = running(understanding: 3)
-        // What is new of the members has been told after a while; silence would make more of it.
+        // Let the membership updates drain. Peers keep sending, since silence would create more updates.
         for sequence in 2..<100 as Range<UInt64> {
             script.hear(1) { $0.load(LoadPart(protocolNumber: 3, sequence: sequence)) }
             script.pass(.milliseconds(50))

@@ -49,7 +49,7 @@ import Testing
         #expect(effects.views.last?.decisions.map(\.value) == [2])
         let made = effects.views.last?.decisions.first?.time
         #expect(made == HybridTime(milliseconds: Script.wallStart + 600_000, counter: 1))
-        // The wall clock goes back: time goes on.
+        // Timestamps keep advancing when the wall clock goes back.
         script.wallOffset = -5_000_000
         let other = Decision.Subject(pool: "p", backend: "c", property: .drain)
         let later = script.step(.decide(other, value: 1, expiry: nil)).views.last?.decisions.last?.time
@@ -78,7 +78,7 @@ import Testing
         let effects = script.step(.decide(subject, value: nil, expiry: nil))
         #expect(effects.views.last?.decisions == [])
         #expect(effects.kept.last?.map(\.value) == [nil])
-        // What was decided before does not come back.
+        // An older override is not resurrected.
         script.hear(1) { $0.member(Script.record(1)) }
         script.hear(1) { $0.override(decision(5, at: 500)) }
         #expect(script.done.views.last?.decisions == [])
@@ -86,7 +86,7 @@ import Testing
         script.pass(.seconds(22))
         #expect(script.done.kept == [[]])
         #expect(script.machine.decisions.digest(of: .override) == 0)
-        // Nor does a tombstone that is past its end.
+        // Neither is an expired tombstone.
         script.hear(1) { $0.override(decision(nil, at: 1_000)) }
         #expect(script.done.kept == [[]])
     }
@@ -125,7 +125,7 @@ import Testing
         script.hear(1) { $0.override(told, wall: behind) }
         let held = try #require(script.done.views.last?.decisions.first)
         #expect(held.expiry == script.moment.wallMilliseconds + hour / 6)
-        // It goes on with what is left of it, also to members that are asked for their state.
+        // The remaining TTL is forwarded, including in state requests.
         script.pass(.seconds(60))
         let payload = script.machine.answer(
             now: script.moment,

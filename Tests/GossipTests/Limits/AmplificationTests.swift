@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-/// Nobody can use a node to flood another: where no member is known to be, an answer is no longer than the question.
+/// Amplification protection: a response to an unknown address is no larger than the request.
 @Suite struct AmplificationTests {
     private static let victim = Script.address(200)
 
@@ -24,7 +24,7 @@ import Testing
     @Test(arguments: questions.indices, [1, 2, 30])
     func an_answer_to_where_nobody_is_known_is_not_longer_than_the_question(question: Int, sender: Int) {
         var script = Script.running(3)
-        // A lot of news, which would fill any packet.
+        // Queue enough updates to fill any packet.
         for index in 40..<60 { script.hear(3) { $0.member(Script.record(index)) } }
         script.pass(.milliseconds(5))
         script.done = []

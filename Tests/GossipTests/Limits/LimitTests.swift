@@ -25,7 +25,7 @@ import Testing
         script.hear(4) { $0.member(Script.record(4)) }
         #expect(script.state(2) == nil)
         #expect(script.state(1) == .left && script.state(3) == .alive && script.state(4) == .alive)
-        // The slot is used again, and everything about it is new.
+        // The reused slot starts with fresh state.
         script.hear(4) { $0.load(LoadPart(sequence: 1)) }
         #expect(script.done.loads.map(\.from) == [Script.identity(4)])
         #expect(script.machine.table.entries.count == 4)
@@ -36,7 +36,7 @@ import Testing
         for _ in 0..<500 { script.hear(1) { $0.flags(.ping, 1) } }
         #expect(script.done.notes.count <= 4)
         #expect(script.done.notes.first == .malformed(sender: Script.identity(1)))
-        // That does not keep other notes from being given.
+        // Other events are still logged.
         #expect(script.hear(1) { $0.member(Script.record(7)) }.notes == [.memberUp(Script.identity(7))])
     }
 
@@ -97,7 +97,7 @@ import Testing
 
     @Test func the_view_is_published_only_when_something_visible_changed() {
         var script = Script.running(3)
-        // With its first load a member shows what it understands.
+        // A member's first load report announces its protocol number.
         for index in 1...3 { script.hear(index) { $0.load(LoadPart(sequence: 0)) } }
         script.done = []
         for tick in 0..<100 {
@@ -106,7 +106,7 @@ import Testing
             script.pass(.milliseconds(100))
         }
         #expect(script.done.views == [])
-        // A new counter alone shows nothing.
+        // A new incarnation alone does not change the view.
         #expect(script.hear(1) { $0.member(Script.record(1, .alive, 5)) }.views == [])
         var record = Script.record(1, .alive, 6)
         record.facts.isReady = true

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-@Suite("What members take out of buckets of rate limits")
+@Suite("Rate limit bucket usage in load reports")
 struct BucketUseTests {
     private func uses(_ count: Int) -> [LoadReport.BucketUse] {
         (0..<count).map { .init(key: BucketKey(rawValue: UInt64($0)), microseconds: UInt64($0) << 20) }
@@ -16,7 +16,7 @@ struct BucketUseTests {
         return report
     }
 
-    @Test("it comes over as it is, with opinions and without", arguments: [0, 3], [nil, 70] as [UInt32?])
+    @Test("bucket usage round-trips with and without health reports", arguments: [0, 3], [nil, 70] as [UInt32?])
     func roundTrip(opinions: Int, upFor: UInt32?) {
         let opinions = (0..<opinions).map {
             Opinion(
@@ -32,7 +32,7 @@ struct BucketUseTests {
         #expect(Said.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
-    @Test("members that know nothing of it read what comes before")
+    @Test("older releases can read the preceding fields")
     func compatible() throws {
         func body(_ uses: [LoadReport.BucketUse]) throws -> [UInt8] {
             let payload = [UInt8].payload { $0.load(LoadPart(sequence: 3, report: self.report(uses))) }
@@ -44,21 +44,21 @@ struct BucketUseTests {
         #expect(told.starts(with: untold) && told.count > untold.count)
     }
 
-    @Test("each use is told once, and to everybody")
+    @Test("each use is sent once to every member")
     func once() {
         var script = Script.running(2)
         let effects = script.step(.load(self.report(self.uses(7))))
         for member in 1...2 {
             #expect(effects.sent(to: member).compactMap(\.load).flatMap(\.report.bucketUses) == self.uses(7))
         }
-        // Opinions may take along the load of before.
+        // Sending health reports may resend the previous load.
         script.now += .seconds(2)
         let opinion = Opinion(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
         let later = script.step(.opinions([opinion])).sent(to: 1).compactMap(\.load)
         #expect(!later.isEmpty && later.allSatisfy { $0.report.bucketUses.isEmpty })
     }
 
-    @Test("they come behind what balancing needs, and packets stay within their limit")
+    @Test("balancing data takes priority, and packets stay within the size limit")
     func order() {
         var script = Script.running(1)
         let effects = script.step(.load(self.report(self.uses(64), backends: 200)))

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-@Suite("What members tell of clients that come near to a limit")
+@Suite("Connection counts of clients near a limit")
 struct ClientCountTests {
     private func counts(_ total: Int, count: UInt32 = 9) -> [LoadReport.ClientCount] {
         (0..<total).map { .init(key: CountedKey(rawValue: UInt64($0)), count: count, asks: $0.isMultiple(of: 2)) }
@@ -17,7 +17,7 @@ struct ClientCountTests {
         return report
     }
 
-    @Test("it comes over as it is, with the fields before it and without", arguments: [0, 3], [0, 2])
+    @Test("client counts round-trip with and without the preceding fields", arguments: [0, 3], [0, 2])
     func roundTrip(opinions: Int, uses: Int) {
         let opinions = (0..<opinions).map {
             Opinion(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
@@ -27,7 +27,7 @@ struct ClientCountTests {
         #expect(Said.all(.payload { $0.load(part) }) == [.load(part)])
     }
 
-    @Test("members that know nothing of it read what comes before")
+    @Test("older releases can read the preceding fields")
     func compatible() throws {
         func body(_ counts: [LoadReport.ClientCount]) throws -> [UInt8] {
             let payload = [UInt8].payload { $0.load(LoadPart(sequence: 3, report: self.report(counts, uses: 2))) }
@@ -39,7 +39,7 @@ struct ClientCountTests {
         #expect(told.starts(with: untold) && told.count > untold.count)
     }
 
-    @Test("a client that matters no more is told as 0, and packets stay within their limit")
+    @Test("a removed client is sent as 0, and packets stay within the size limit")
     func farewell() {
         var script = Script.running(1)
         let effects = script.step(.load(self.report(self.counts(90), backends: 200)))

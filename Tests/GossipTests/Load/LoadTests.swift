@@ -38,7 +38,7 @@ import Testing
         let named = part?.report.counts.map { Int($0.key.rawValue) } ?? []
         #expect(Set(named).isSuperset(of: [17, 33]))
         #expect(named.count <= 8)
-        // Among what changed the biggest change comes first.
+        // The largest change comes first.
         #expect((named.firstIndex(of: 33) ?? 0) < (named.firstIndex(of: 17) ?? 0))
     }
 
@@ -92,7 +92,7 @@ import Testing
         #expect(idleWords(of: 2, last: report([1, 2]), &script) == Array(repeating: 0, count: 10))
     }
 
-    /// What is told of a backend once the report is another for good.
+    /// The counts sent for a backend after the report permanently changes to `last`.
     private func idleWords(of backend: UInt64, last: LoadReport, _ script: inout Script) -> [UInt32] {
         for _ in 0..<150 {
             script.hear(1) { $0.pad(to: 9) }
@@ -122,7 +122,7 @@ import Testing
         #expect(script.hear(1) { $0.load(LoadPart(sequence: 4, report: report([8]))) } == [])
         // Another part of the same tick.
         #expect(script.hear(1) { $0.load(LoadPart(sequence: 5, report: report([1]))) }.loads.count == 1)
-        // Each sender counts for itself; a restarted one begins anew.
+        // Sequence numbers are per sender and reset on restart.
         #expect(script.hear(2) { $0.load(LoadPart(sequence: 1)) }.loads.map(\.from) == [Script.identity(2)])
         let restarted = script.hear(1, epoch: 9) { writer in
             writer.member(Script.record(1, .alive, 0, epoch: 9))

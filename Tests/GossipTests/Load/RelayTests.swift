@@ -4,7 +4,7 @@ import Testing
 
 @testable import Gossip
 
-/// Load in clusters too big for everybody to send to everybody.
+/// Load relaying in clusters too large for a full mesh.
 @Suite struct RelayTests {
     @Test func segments_are_about_the_square_root_and_relays_rotate() {
         let script = Script.running(99)
@@ -51,7 +51,7 @@ import Testing
         #expect(effects.addressees.count <= 9 + neighbours.count)
         let again = script.step(.load(LoadReport()))
         #expect(!again.said.contains(.relayedLoad(Script.identity(2), part)))
-        // What was handed on is not handed on again.
+        // Relayed load is not relayed again.
         script.hear(9) { $0.relayedLoad(origin: Script.identity(30), body: body(of: part)) }
         let third = script.step(.load(LoadReport()))
         #expect(!third.said.contains { if case .relayedLoad(Script.identity(30), _) = $0 { true } else { false } })
@@ -75,7 +75,7 @@ import Testing
         #expect(relayed(5, of: 3).loads.map(\.from) == [Script.identity(3)])
         #expect(relayed(4, of: 3).loads.isEmpty)
         #expect(script.machine.table.entries[slot].lastHeard == heard)
-        // Of a stranger, of a member gone, of the node itself.
+        // Load from an unknown member, a departed member or this node is ignored.
         #expect(relayed(9, of: 44).loads.isEmpty)
         script.hear(1) { $0.member(Script.record(3, .left, 1)) }
         #expect(relayed(9, of: 3).loads.isEmpty)

@@ -6,7 +6,7 @@ import Testing
 @Suite struct AddressTests {
     private static let six = PeerAddress(bytes: [0xFD] + [UInt8](repeating: 1, count: 15), port: 7_946)
 
-    /// `m1` at its usual address and one of IPv6.
+    /// A record for `m1` with its usual address and an IPv6 one.
     private static func record(_ incarnation: UInt64 = 0, others: [PeerAddress]? = [AddressTests.six].compactMap { $0 })
         -> MemberRecord
     {
@@ -21,7 +21,7 @@ import Testing
         return settings
     }
 
-    /// Where this node's load goes.
+    /// The destinations of this node's load reports.
     private func loadAddressees(_ script: inout Script) -> [PeerAddress] {
         script.step(.load(LoadReport())).filter { [$0].said.contains { $0.load != nil } }.addressees
     }
@@ -92,7 +92,7 @@ import Testing
         let sequence = try #require(ping).sequence
         script.hear(1, from: six) { $0.answer(.ack, sequence: sequence) }
         #expect(loadAddressees(&script) == [six])
-        // It stays there while the member tells the address, whatever else it says.
+        // The address stays in use while the member advertises it.
         script.hear(1, from: six) { $0.member(Self.record(1)) }
         #expect(loadAddressees(&script) == [six])
         script.hear(1) { $0.member(Self.record(2, others: [])) }
@@ -113,7 +113,7 @@ import Testing
         func others() -> [PeerAddress]? {
             script.machine.table.slot(of: "m1").map { script.machine.table.entries[$0].others }
         }
-        // As an earlier release hands it on.
+        // The record as an older release forwards it.
         script.hear(2) { $0.member(Self.record(1, others: nil)) }
         #expect(others() == [])
         let digest = script.machine.digest

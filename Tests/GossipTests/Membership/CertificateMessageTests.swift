@@ -2,9 +2,9 @@ import Testing
 
 @testable import Gossip
 
-/// What members tell one another of certificates, and those of earlier releases not.
+/// Certificate sharing messages, which older releases must not receive.
 @Suite struct CertificateMessageTests {
-    /// A node that knows members, of which each understands so much.
+    /// A running node whose peers have announced these protocol numbers.
     private func running(understanding numbers: UInt8...) -> Script {
         var script = Script.running(numbers.count)
         for (index, number) in numbers.enumerated() {
@@ -56,7 +56,7 @@ import Testing
         else { throw Missing() }
         #expect(address == Script.address(1))
         #expect(Said.all(request).contains(.certificates([1, 2, 3], isAnswer: false)))
-        // The member answers with what its node gives.
+        // The member responds with the bytes that its node supplies.
         var other = running(understanding: 6)
         let (answer, _) = other.machine.answer(
             now: GossipMoment(monotonic: other.now, wallMilliseconds: Script.wallStart),

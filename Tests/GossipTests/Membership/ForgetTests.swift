@@ -3,9 +3,9 @@ import Testing
 
 @testable import Gossip
 
-/// An operator says that a member will not come back.
+/// Permanent removal of a member by an operator.
 @Suite struct ForgetTests {
-    /// How long ago a member that is to be forgotten is said to have left, with the defaults.
+    /// The age in a removal record with the default settings.
     private static let age: UInt64 = 24 * 3_600 - 60
 
     private func record(_ state: MemberState, _ incarnation: UInt64, epoch: UInt64 = 0) -> MemberRecord {
@@ -48,7 +48,7 @@ import Testing
         #expect(names(script) == ["m1", "m2", "own"])
         script.hear(1) { $0.member(state == .dead ? record(.left, 4) : record(.left, 0, epoch: 1)) }
         #expect(names(script) == ["m1", "own"])
-        // What is late, by packet or by transfer, changes nothing.
+        // Late packets and transfers change nothing.
         script.hear(1) { $0.member(Script.record(2, state, 4)) }
         _ = script.ask(1) { writer in
             writer.flags(.stateRequest, 1)
@@ -106,7 +106,7 @@ import Testing
             network.deliver(.forget("n5"), to: 2)
             network.deliver(.forget("n6"), to: 3)
             #expect(network.run(atMost: .seconds(3)) { !isShown("n5")($0) && !isShown("n6")($0) } != nil)
-            // One that joins meanwhile hears nothing of them either.
+            // A node that joins meanwhile does not learn of the removed members.
             network.run(for: .seconds(50))
             network.add("late", seeds: [0])
             for _ in 0..<40 {
@@ -136,7 +136,7 @@ import Testing
             network.isUDPBlocked = { _, _ in false }
             network.isTCPBlocked = network.isUDPBlocked
             #expect(network.run(atMost: .seconds(10)) { $0.isWhole } != nil)
-            // Those for whom it lived all the time did not lose it for a moment.
+            // Nodes on the member's side of the partition never lost it.
             let lost = GossipEffect.gone(network.nodes[4].identity)
             for index in 2..<6 where index != 4 { #expect(!network.nodes[index].effects.contains(lost)) }
         }

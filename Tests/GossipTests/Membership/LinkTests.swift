@@ -12,7 +12,7 @@ import Testing
         return network
     }
 
-    /// What a node noted of ways to others.
+    /// The link events that a node logged.
     private func notes(_ network: MiniNetwork, of index: Int) -> [GossipNote] {
         network.nodes[index].notes.filter {
             switch $0 {

@@ -79,7 +79,7 @@ import Testing
             for index in 1...3 { script.hear(index) { $0.pad(to: 9) } }
             script.pass(.milliseconds(100))
         }
-        // After the first probe, which was put off, one step of health each period.
+        // After the delayed first probe, the multiplier drops by one each period.
         #expect(script.machine.localHealth.multiplier == 1)
     }
 
@@ -90,7 +90,7 @@ import Testing
         #expect(trips.timeout() == .milliseconds(50))
         trips.record(.milliseconds(30))
         #expect(trips.timeout() == .milliseconds(90))
-        // Of a hundred the longest is above the 99th percentile.
+        // The largest of 100 samples is above the 99th percentile.
         for _ in 0..<60 { trips.record(.milliseconds(20)) }
         #expect(trips.timeout() == .milliseconds(60))
         trips.record(.milliseconds(500))

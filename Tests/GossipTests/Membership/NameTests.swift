@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gossip
 
-/// Two living nodes of one name: the younger wins everywhere, and nothing flaps.
+/// Name conflicts between two live nodes: the later epoch wins everywhere, without flapping.
 @Suite struct NameTests {
     private func namesake(epoch: UInt64, at place: Int = 50, _ state: MemberState = .alive) -> MemberRecord {
         MemberRecord(
@@ -77,7 +77,7 @@ import Testing
             script.pass(.milliseconds(10))
         }
         #expect(script.done.views.count == views)
-        // The older hears from it who has its name.
+        // The third node notifies the older one of the name's holder.
         #expect(script.done.sent(to: 1).contains(.member(younger)))
     }
 
@@ -113,7 +113,7 @@ import Testing
         silence(of: Script.identity(1), size: 1_000, from: place)
         silence(of: Script.identity(1), size: 1_000, from: place)
         #expect(script.done.sent(to: place) == [.member(younger)])
-        // A member that is as young as is known is told nothing.
+        // A member with its latest known epoch gets no response.
         silence(of: Script.identity(2), size: 1_000, from: Script.address(2))
         #expect(script.done.addressees == [place])
         let namesake = namesake(epoch: Script.wallStart - 5)
@@ -149,7 +149,7 @@ import Testing
         var script = Script.running(3)
         let twin = namesake(epoch: Script.wallStart)
         #expect(script.hear(1) { $0.member(twin) }.contains(.nameTaken(by: Script.own, at: twin.address)))
-        // What is said of this very node names its address: the present one, or with an earlier counter the one before.
+        // Records of this node have its current address, or a previous one with a lower incarnation.
         script = Script.running(3)
         let former = script.machine.ownRecord
         script.step(.addresses([Script.address(60)]))

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gossip
 
-/// A process that stands still for a while must not blame the others.
+/// A stalled process must not suspect its peers.
 @Suite struct PauseTests {
     @Test func after_a_pause_everybody_gets_a_fresh_chance() {
         var script = Script.running(8)

@@ -33,7 +33,7 @@ import Testing
             }
         }
         #expect(order.count >= 22)
-        // Between two probes of one member lie at most those of two rounds.
+        // At most two rounds pass between two probes of one member.
         for start in 0...(order.count - 11) { #expect(Set(order[start..<start + 11]).count == 6) }
         #expect(Array(order[6..<12]) != Array(order[12..<18]))
         #expect(!script.done.notes.contains { if case .memberSuspect = $0 { true } else { false } })

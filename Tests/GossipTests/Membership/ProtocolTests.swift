@@ -3,7 +3,7 @@ import Testing
 
 @testable import Gossip
 
-/// What members understand, and how a node learns it.
+/// How nodes learn each other's protocol numbers.
 @Suite struct ProtocolTests {
     private func load(_ number: UInt8, _ sequence: UInt64 = 1) -> LoadPart {
         LoadPart(protocolNumber: number, sequence: sequence, wantsRelay: true)
@@ -20,7 +20,7 @@ import Testing
         let part = LoadPart(protocolNumber: number, sequence: 3, wantsRelay: wantsRelay)
         let payload = [UInt8].payload { $0.load(part) }
         #expect(Said.all(payload) == [.load(part)])
-        // Version, kind and length come before. The first release looks at the lowest bit alone, and sets no other.
+        // The flags follow the version, kind and length. The first release reads and sets only the lowest bit.
         #expect(payload[3] & 1 == (wantsRelay ? 1 : 0))
         #expect(payload[3] >> 1 == number - 1)
     }
@@ -34,7 +34,7 @@ import Testing
         _ = reader?.next()
         script.hear(1) { $0.relayedLoad(origin: Script.identity(2), body: reader?.body ?? []) }
         #expect(number(of: 2, in: script) == 3)
-        // Said again it is no news.
+        // Repeating the number publishes no new view.
         #expect(script.hear(1) { $0.load(load(2, 2)) }.views.isEmpty)
     }
 
@@ -42,7 +42,7 @@ import Testing
         var script = Script.running(0)
         #expect(script.machine.table.commonProtocol == GossipProtocol.own)
         script.hear(1) { $0.member(Script.record(1)) }
-        // Nothing is known of it yet.
+        // The member's protocol number is not known yet.
         #expect(script.done.views.last?.commonProtocol == 1)
         script.hear(1) { $0.load(load(GossipProtocol.own + 1)) }
         #expect(script.done.views.last?.commonProtocol == GossipProtocol.own)
@@ -76,7 +76,7 @@ import Testing
             writer.end(mark)
         }
         #expect(number(of: 2, in: script) == 1)
-        // A stream probe does not tell.
+        // A TCP probe carries no protocol number.
         _ = script.ask(1) { $0.streamPing(.anyone) }
         #expect(number(of: 1, in: script) == GossipProtocol.own)
     }

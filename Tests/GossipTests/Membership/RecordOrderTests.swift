@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-/// Which word about a member wins: the order of (epoch, counter, state), and nobody comes back on hearsay.
+/// Records are ordered by (epoch, incarnation, state), and second-hand records never revive a member.
 @Suite struct RecordOrderTests {
     @Test func hearsay_introduces_a_member() {
         var script = Script.running(1)
@@ -95,7 +95,7 @@ import Testing
     @Test func it_is_asked_a_few_times_and_not_for_ever() {
         var script = Script.running(2)
         script.pass(.seconds(1))
-        // So long ago that nobody looks for it.
+        // The member left too long ago for reconnect attempts.
         var record = Script.record(2, .left, 3)
         record.ageSeconds = 700
         script.hear(1) { $0.member(record) }
@@ -134,10 +134,10 @@ import Testing
         script.hear(1) { $0.member(Script.record(2, .dead, 3, accuser: 1)) }
         let effects = script.hear(2) { $0.member(Script.record(2, .alive, 3)) }
         #expect(effects.sent(to: 2) == [.member(Script.record(2, .dead, 3, accuser: 1))])
-        // At a bounded rate.
+        // The accusation is rate-limited.
         let again = script.hear(2) { $0.member(Script.record(2, .alive, 3)) }
         #expect(again.sent(to: 2) == [])
-        // Over TCP it comes with the answer.
+        // Over TCP, the response includes the accusation.
         let answer = script.ask(2) { $0.streamPing(Script.ownTarget) }.answer
         #expect(answer?.contains(.member(Script.record(2, .dead, 3, accuser: 1))) == true)
     }

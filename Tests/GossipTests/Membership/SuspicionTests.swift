@@ -6,7 +6,7 @@ import Testing
 @Suite struct SuspicionTests {
     private let range: ClosedRange<Duration> = .milliseconds(1_500) ... .seconds(6)
 
-    /// The time from an accusation until the suspect is given up, with so many others confirming at once.
+    /// The time from an accusation until the suspect is declared dead, with this many immediate confirmations.
     private func timeToDeath(_ confirmations: Int, of count: Int = 8) -> Duration? {
         var script = Script.running(count)
         for index in 2...count { script.hear(index) { $0.load(LoadPart(sequence: 1)) } }
@@ -17,7 +17,7 @@ import Testing
         let start = script.now
         for _ in 0..<800 {
             for index in 2...count { script.hear(index) { $0.load(LoadPart(sequence: 1)) } }
-            // Nothing of what this node finds itself counts here.
+            // Exclude this node's own probe results.
             script.machine.probes = []
             script.pass(.milliseconds(10))
             if script.state(1) == .dead { return script.now - start }
@@ -111,7 +111,7 @@ import Testing
         for index in 1...3 { #expect(effects.sent(to: index).contains(.member(objection))) }
         #expect(effects.notes == [.refuted(accuser: "m2")])
         #expect(script.machine.localHealth.multiplier == 2)
-        // The same accusation once more is old.
+        // A repeated accusation is stale.
         #expect(script.hear(2) { $0.member(accusation) }.notes == [])
         #expect(script.machine.ownRecord == objection)
     }
@@ -143,7 +143,7 @@ import Testing
         for _ in 0..<8 { script.pass(.seconds(1)) }
         #expect(script.state(1) == nil)
         #expect(script.done.views.last?.members.contains { $0.identity.name == "m1" } == false)
-        // Older memories of others do not bring it back.
+        // Stale records from peers do not bring the member back.
         var record = Script.record(1, .left, 1)
         record.ageSeconds = 31
         script.hear(2) { $0.member(record) }

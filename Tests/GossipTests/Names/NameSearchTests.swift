@@ -2,12 +2,12 @@ import Testing
 
 @testable import Gossip
 
-/// What members are asked about names.
+/// DNS lookups through peers.
 @Suite struct NameSearchTests {
     private let app = NameList.Question(.addresses, of: "app")
     private let web = NameList.Question(.services, of: "_http._tcp.web")
 
-    /// A node that knows members, of which each understands so much.
+    /// A running node whose peers have announced these protocol numbers.
     private func running(understanding numbers: UInt8...) -> Script {
         var script = Script.running(numbers.count)
         for (index, number) in numbers.enumerated() {
@@ -21,7 +21,7 @@ import Testing
         NameList(age: .seconds(age), addresses: [[10, 0, 0, last]])
     }
 
-    /// Answers an exchange with lists.
+    /// Encodes a response with these lookup results.
     private func answer(_ lists: [NameList.Question: NameList]) -> [UInt8] {
         .payload { writer in for (question, list) in lists { writer.nameAnswer(list, to: question) } }
     }
@@ -107,7 +107,7 @@ import Testing
         let payload = answer([app: list(1, age: 50)])
         let effects = script.step(.exchangeEnded(id: exchanges[0].id, answer: payload, sender: Script.identity(1)))
         #expect(effects.found == [app: list(1, age: 50)])
-        // Then it is asked the next question.
+        // The member then receives the next query.
         #expect(effects.exchanges.map(\.request).first?.first == .nameRequest(web))
     }
 
@@ -141,7 +141,7 @@ extension Said {
 }
 
 extension [GossipEffect] {
-    /// What was found out of names.
+    /// The completed lookups.
     fileprivate var found: [NameList.Question: NameList?] {
         reduce(into: [:]) { if case .found(let question, let list) = $1 { $0.updateValue(list, forKey: question) } }
     }

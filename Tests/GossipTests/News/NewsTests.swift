@@ -83,7 +83,7 @@ import Testing
             }
             script.pass(.milliseconds(100))
         }
-        // But for the question to the member itself.
+        // Exclude the ping to the member itself.
         let times = script.done.said.count { $0 == word } - script.done.sent(to: 2).count { $0 == word }
         #expect(times == 8)
         #expect(targets.count >= 4)

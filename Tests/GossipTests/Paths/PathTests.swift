@@ -3,9 +3,9 @@ import Testing
 
 @testable import Gossip
 
-/// Which members reach which.
+/// Connectivity surveys between members.
 @Suite struct PathTests {
-    /// What a node of a cluster finds out, and how long that took.
+    /// Runs a survey from one node and returns its result and duration.
     private func survey(
         _ network: inout MiniNetwork,
         at index: Int = 0,
@@ -39,7 +39,7 @@ import Testing
 
     @Test func each_direction_and_each_transport_counts_for_itself() throws {
         var network = try cluster(4)
-        // Answers to what comes from n1 still get out of n2, as behind a firewall that knows them.
+        // n2 can still reply to n1, as behind a stateful firewall.
         network.isTCPBlocked = { $0 == 1 && $1 == 2 }
         var findings = try survey(&network).findings
         #expect(findings.faults == [.init(from: "n1", to: "n2", udp: true, tcp: false)])
@@ -131,7 +131,7 @@ import Testing
                 )
         )
         #expect(try !ask(2).isOver)
-        // m1 answers a ping, nobody a stream probe.
+        // m1 acks a ping, and no member responds to a TCP probe.
         let ping = try #require(script.done.sent(to: 1).compactMap(\.ping).last)
         script.hear(1) { $0.answer(.ack, sequence: ping.sequence) }
         for exchange in script.done.exchanges {

@@ -2,10 +2,12 @@ import TestSupport
 
 @testable import Gossip
 
-/// A packet or a transfer such as members send; together they hold every kind of message with all of its parts.
+/// A sample packet or transfer.
+///
+/// Together, the samples cover every message kind and field.
 struct PacketSample: Equatable {
     static let sender = MemberIdentity(name: "lb-1", epoch: 1_700_000_000_123)
-    /// What an answer is for.
+    /// The request to which sample responses are bound.
     static let request = SealMark(sender: MemberIdentity(name: "lb-2", epoch: 1_700_000_000_456), counter: 7)
 
     var name: String
@@ -149,7 +151,7 @@ struct PacketSample: Equatable {
         return LoadPart(sequence: 77, wantsRelay: true, report: report, opinions: opinions)
     }()
 
-    /// All that a member knows, as `GossipMachine.state` puts it together.
+    /// A member's full state, as `GossipMachine.state` encodes it.
     private static func state(_ kind: MessageKind, _ writer: inout PayloadWriter) {
         writer.flags(kind, TransferSections.all.rawValue)
         for state in [MemberState.alive, .suspect] { writer.member(record(state)) }

@@ -2,12 +2,12 @@ import Gossip
 import TestSupport
 import Testing
 
-/// The samples as members of a release sealed them: lines such as `ping 0 415055…`, with the name and the seal's kind.
+/// The samples as sealed by a release, in lines such as `ping 0 415055…` (name, seal kind, bytes).
 struct RecordedPackets {
     private let security: ClusterSecurity
     private let lines: [String]
 
-    /// Those of a release, sealed with its key or insecure.
+    /// Loads a release's sealed or insecure recordings.
     init(of release: Release, isSealed: Bool) throws {
         let security: ClusterSecurity = isSealed ? .sealed(try release.ring("cluster")) : .insecure
         let file = "packets/\(isSealed ? "sealed" : "insecure").txt"
@@ -16,7 +16,7 @@ struct RecordedPackets {
         self.lines = try release.lines(of: file)
     }
 
-    /// The samples as they are opened today.
+    /// The samples as the current code decrypts them.
     func opened() throws -> [PacketSample] {
         try self.lines.map { line in
             let words = line.split(separator: " ").map(String.init)
@@ -35,7 +35,7 @@ struct RecordedPackets {
         }
     }
 
-    /// Those of the lines that are not written so today.
+    /// The recorded lines that the current code would write differently.
     func changed() throws -> [String] {
         let today = try self.opened().map { try Self.line($0, self.security) }
         return self.lines.filter { !today.contains($0) }
@@ -55,7 +55,7 @@ struct RecordedPackets {
 }
 
 extension Release {
-    /// The keys of a file that was kept.
+    /// The keys in a recorded key file.
     func ring(_ name: String) throws -> KeyRing {
         try KeyFile.read(Array(self.text(of: "kept/\(name).key").utf8), file: name)
     }

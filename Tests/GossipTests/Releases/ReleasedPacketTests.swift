@@ -3,22 +3,22 @@ import Testing
 
 @testable import Gossip
 
-/// Members of two releases are one cluster while it is upgraded.
+/// Two releases must interoperate during a rolling upgrade.
 @Suite("Packets and keys of releases")
 struct ReleasedPacketTests {
-    @Test("packets and transfers are opened, and say what they said", arguments: Release.allCases, [true, false])
+    @Test("recorded packets and transfers decrypt with the same meaning", arguments: Release.allCases, [true, false])
     func reading(release: Release, isSealed: Bool) throws {
         let samples = try RecordedPackets(of: release, isSealed: isSealed).opened()
         let lines = samples.flatMap { Meaning.lines(of: Said.all($0.payload), at: $0.name) }
         #expect(try release.missing(in: "packets/meaning.txt", from: lines) == [])
     }
 
-    @Test("what is sealed today has the seal that a release opens", arguments: Release.allCases, [true, false])
+    @Test("the current code seals the same bytes as each release", arguments: Release.allCases, [true, false])
     func sealing(release: Release, isSealed: Bool) throws {
         #expect(try RecordedPackets(of: release, isSealed: isSealed).changed() == [])
     }
 
-    @Test("members that know the same see no difference, whatever their releases", arguments: Release.allCases)
+    @Test("equal state gives equal digests across releases", arguments: Release.allCases)
     func digests(release: Release) throws {
         let samples = try RecordedPackets(of: release, isSealed: true).opened()
         let state = try #require(samples.first { $0.name == "state-request" })
@@ -29,7 +29,7 @@ struct ReleasedPacketTests {
         #expect(try release.missing(in: "packets/digest.txt", from: lines) == [])
     }
 
-    @Test("key files have the keys that they had, in their order", arguments: Release.allCases, ["cluster", "sticky"])
+    @Test("recorded key files yield the same keys in the same order", arguments: Release.allCases, ["cluster", "sticky"])
     func keys(release: Release, name: String) throws {
         let known = try release.lines(of: "kept/keys.txt").filter { $0.hasPrefix("\(name) ") }
         let keys = try release.ring(name).keys.map { "\(name) \($0.id)" }

@@ -1,11 +1,11 @@
 import Gossip
 import Testing
 
-@Suite("Change of keys")
+@Suite("Key rotation")
 struct KeyChangeTests {
     private typealias Support = SealingSupport
 
-    @Test("a ring has 1 to 16 keys, and no two alike")
+    @Test("a ring has 1 to 16 distinct keys")
     func ringsHaveLimits() throws {
         #expect(KeyRing([]) == nil)
         #expect(try KeyRing((0..<17).map { try Support.key($0) }) == nil)
@@ -14,7 +14,7 @@ struct KeyChangeTests {
         #expect(ClusterKey(bytes: [UInt8](repeating: 1, count: 31)) == nil)
     }
 
-    @Test("add everywhere, use, remove: nothing is lost at any step")
+    @Test("no packet is lost while a key is added, activated and removed")
     func changesWithoutGap() throws {
         let rings = try [Support.ring(1), Support.ring(1, 2), Support.ring(2, 1), Support.ring(2)]
         let sealers = try [
@@ -42,7 +42,7 @@ struct KeyChangeTests {
         }
     }
 
-    @Test("what was seen before a change stays seen after it")
+    @Test("replay state survives a key change")
     func keepsWindows() throws {
         let sealer = try Support.sealer(Support.sender, .sealed(Support.ring(1)))
         let opener = try Support.opener(Support.receiver, .sealed(Support.ring(1)))
@@ -52,7 +52,7 @@ struct KeyChangeTests {
         #expect(opener.packet(packet) == .dropped(.replayed))
     }
 
-    @Test("a removed key opens nothing more")
+    @Test("packets sealed with a removed key are dropped")
     func removes() throws {
         let sealer = try Support.sealer(Support.sender, .sealed(Support.ring(1)))
         let opener = try Support.opener(Support.receiver, .sealed(Support.ring(1)))
@@ -61,7 +61,7 @@ struct KeyChangeTests {
         #expect(opener.packet(try #require(sealer.packet([1]))) == .dropped(.unknownKey))
     }
 
-    @Test("counters go on through changes, so no nonce comes twice under one key")
+    @Test("counters continue across key changes, so no nonce is reused")
     func keepsCounters() throws {
         let sealer = try Support.sealer(Support.sender, .sealed(Support.ring(1)))
         var seen: Set<[UInt8]> = []

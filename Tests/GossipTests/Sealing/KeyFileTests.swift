@@ -28,7 +28,7 @@ struct KeyFileTests {
         }
     }
 
-    @Test("what keygen writes is read, and each key is another one")
+    @Test("generated keys parse and are distinct")
     func readsNewKeys() throws {
         var generator = Support.Generator(seed: 7)
         let texts = (0..<16).map { _ in ClusterKey.newText(using: &generator) }
@@ -39,7 +39,7 @@ struct KeyFileTests {
     }
 
     @Test(
-        "blank lines, comments and line ends of other systems are nothing",
+        "blank lines, comments and CRLF line endings are ignored",
         arguments: [
             "\(first)\n\(second)", "\(first)\n\(second)\n", "# sealing\n\(first)\n\n# old\n\(second)\n",
             "\(first)\r\n\(second)\r\n", "  \(first)\t# since May\n\t\(second)  #old", "\(first)#\n\(second)# \(first)",
@@ -50,13 +50,13 @@ struct KeyFileTests {
         #expect(try ring.keys == [read(Self.first).sealing, read(Self.second).sealing])
     }
 
-    @Test("the bytes are those of the base64")
+    @Test("a key is decoded from base64")
     func readsBytes() throws {
         let ring = try read("AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
         #expect(try ring.sealing == Support.key(0))
     }
 
-    @Test("each fault names its line")
+    @Test("each error reports its line")
     func namesFaults() {
         let many = (0..<17).map { Self.newText($0) }.joined(separator: "\n")
         let zeros = String(repeating: "A", count: 43) + "="
@@ -81,13 +81,13 @@ struct KeyFileTests {
         }
     }
 
-    @Test("base64 with bits left over is none")
+    @Test("base64 with nonzero trailing bits is rejected")
     func refusesOtherSpellings() {
         let spelling = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh9="
         #expect(faults(spelling) == [.init(line: 1, problem: .notBase64(characters: 44))])
     }
 
-    @Test("an error says where, what and what to do, and no key")
+    @Test("errors give the location, problem and remedy, but never a key")
     func saysWhatToDo() {
         let text = "# keys\nQUJD\n\(Self.first)\n\(Self.first)\n\(Self.second.dropLast(2))\n"
         do throws(KeyFileError) {
@@ -97,9 +97,9 @@ struct KeyFileTests {
             let lines = error.description.split(separator: "\n").map(String.init)
             #expect(
                 lines == [
-                    "cluster.key:2: error: a key has 32 bytes, got 3; write a line made with `apus keygen`",
-                    "cluster.key:4: error: the same key as in line 3; keep one, and the sealing key first",
-                    "cluster.key:5: error: not a key in base64 but 42 other characters; write a line made with `apus keygen`",
+                    "cluster.key:2: error: key must be 32 bytes, got 3; generate a key with `apus keygen`",
+                    "cluster.key:4: error: duplicate of the key on line 3; keep one, and list the active key first",
+                    "cluster.key:5: error: invalid base64 (42 characters); generate a key with `apus keygen`",
                 ]
             )
             #expect(!error.description.contains(Self.first.prefix(8)))
@@ -107,7 +107,7 @@ struct KeyFileTests {
         }
     }
 
-    @Test("a file has keys, or faults in its lines that tell nothing of a key")
+    @Test("a mutated file yields keys, or errors that leak no key")
     func mutationTrials() async throws {
         let lines = [Self.first, Self.second, "# \(Self.first)", "", "  ", "QUJD", Self.newText(3) + " # old"]
         var read = 0

@@ -1,8 +1,8 @@
 import Gossip
 import Testing
 
-/// Values made apart from Apus by `Fixtures/packet.py`.
-@Suite("Sealed bytes are those of the design")
+/// Test vectors generated independently by `Fixtures/packet.py`.
+@Suite("Sealing test vectors")
 struct KnownPacketTests {
     private let sender = MemberIdentity(name: "lb-1", epoch: 1_700_000_000_123)
     private let requester = MemberIdentity(name: "lb-2", epoch: 1_700_000_000_124)

@@ -9,7 +9,7 @@ struct ReplayTests {
         try (0..<count).map { try #require(sealer.packet([UInt8(truncatingIfNeeded: $0)])) }
     }
 
-    @Test("each packet is taken once, in whatever order they come", arguments: 0..<8 as Range<UInt64>)
+    @Test("each packet is accepted once, in any order", arguments: 0..<8 as Range<UInt64>)
     func takesEachOnce(seed: UInt64) throws {
         var generator = Support.Generator(seed: seed)
         let sealer = try Support.sealer()
@@ -22,7 +22,7 @@ struct ReplayTests {
         #expect(taken == 500)
     }
 
-    @Test("an unknown sender may begin with any counter, and older ones beyond the window are refused")
+    @Test("a new sender may start at any counter, and counters behind the window are rejected")
     func beginsAnywhere() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -33,7 +33,7 @@ struct ReplayTests {
         #expect(opener.packet(all[0]) == .dropped(.replayed))
     }
 
-    @Test("a packet that comes long after newer ones was meant for somebody else")
+    @Test("a packet that arrives long after newer ones is rejected as a replay")
     func late() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -44,7 +44,7 @@ struct ReplayTests {
         #expect(opener.packet(all[3], now: .seconds(60)).payload != nil)
     }
 
-    @Test("a later life begins anew, and an earlier one is never taken again")
+    @Test("a new epoch resets the counters, and earlier epochs are rejected")
     func refusesEarlierLives() throws {
         let later = MemberIdentity(name: Support.sender.name, epoch: Support.sender.epoch + 1)
         let sealer = try Support.sealer()
@@ -54,7 +54,7 @@ struct ReplayTests {
         #expect(opener.packet(old[0]).payload != nil)
         let new = try #require(restarted.packet([9]))
         #expect(opener.packet(new).payload == [9])
-        // The second was taken before, the third never came.
+        // The second packet was already accepted, and the third never arrived.
         for packet in old {
             #expect(opener.packet(packet) == .superseded(Support.sender, newest: later))
         }
@@ -64,7 +64,7 @@ struct ReplayTests {
         #expect(opener.packet(try #require(restarted.packet([10]))).payload == [10])
     }
 
-    @Test("a forged packet of an earlier life proves nothing")
+    @Test("a forged packet with an earlier epoch fails authentication")
     func authenticatesEarlierLives() throws {
         let sealer = try Support.sealer()
         let restarted = try Support.sealer(MemberIdentity(name: Support.sender.name, epoch: 5_000))
@@ -75,7 +75,7 @@ struct ReplayTests {
         #expect(opener.packet(old) == .dropped(.badSeal))
     }
 
-    @Test("a node takes no packet of its own back, nor of its earlier lives")
+    @Test("a node rejects its own packets, including those of earlier epochs")
     func refusesItsOwn() throws {
         let earlier = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch - 1)
         let later = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch + 1)
@@ -85,12 +85,12 @@ struct ReplayTests {
         let younger = try Support.sealer(later)
         #expect(opener.packet(try #require(own.packet([1]))) == .dropped(.own))
         #expect(opener.packet(try #require(before.packet([1]))) == .superseded(earlier, newest: Support.receiver))
-        // A younger node of this name is news that the machine must hear.
+        // The machine must learn of a newer node with the same name.
         #expect(opener.packet(try #require(younger.packet([1]))).payload == [1])
         #expect(opener.packet(try #require(before.packet([1]))) == .superseded(earlier, newest: later))
     }
 
-    @Test("a node takes its own request and answer, by which it knows an address as its own, but once")
+    @Test("a node accepts its own request and response once, to detect its own addresses")
     func takesItsOwnExchange() throws {
         let opener = try Support.opener()
         let own = try Support.sealer(Support.receiver)
@@ -103,7 +103,7 @@ struct ReplayTests {
         #expect(opener.answer(answer, to: request.mark).payload == [2])
     }
 
-    @Test("a node that begins anew keeps what it has seen")
+    @Test("replay state survives a change of the local epoch")
     func beginsAnew() throws {
         let reborn = MemberIdentity(name: Support.receiver.name, epoch: Support.receiver.epoch + 1)
         let opener = try Support.opener()
@@ -118,7 +118,7 @@ struct ReplayTests {
         #expect(opener.packet(try #require(before.packet([1]))) == .superseded(Support.receiver, newest: reborn))
     }
 
-    @Test("packets, requests and answers cannot stand for one another")
+    @Test("packets, requests and responses are not interchangeable")
     func separatesKinds() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -132,7 +132,7 @@ struct ReplayTests {
         #expect(opener.answer(request.frame, to: mark) == .dropped(.malformed))
         #expect(opener.packet(answer) == .dropped(.malformed))
         #expect(opener.request(answer) == .dropped(.malformed))
-        // Nor with the kind in clear changed.
+        // Changing the cleartext kind does not help either.
         for bytes in [packet, request.frame, answer] {
             for kind in UInt8(0)...3 where kind != bytes[5] {
                 var changed = bytes
@@ -147,7 +147,7 @@ struct ReplayTests {
         #expect(opener.answer(answer, to: mark).payload != nil)
     }
 
-    @Test("an answer is for its request alone")
+    @Test("a response is bound to its request")
     func bindsAnswers() throws {
         let asking = try Support.sealer(Support.receiver)
         let opener = try Support.opener()
@@ -161,7 +161,7 @@ struct ReplayTests {
         #expect(opener.answer(answer, to: first.mark).payload == [5])
     }
 
-    @Test("a request is taken once, however many packets overtake it")
+    @Test("a request is accepted once, however many packets overtake it")
     func takesRequestsOnce() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -171,7 +171,7 @@ struct ReplayTests {
         #expect(opener.request(request.frame) == .dropped(.replayed))
     }
 
-    @Test("senders are remembered up to a limit, the most silent forgotten first")
+    @Test("a full sender table evicts the least recently seen sender")
     func boundsSenders() throws {
         let opener = try Support.opener(sendersMax: 10)
         let loud = try Support.sealer(MemberIdentity(name: "loud", epoch: 1))

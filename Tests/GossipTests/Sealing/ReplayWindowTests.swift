@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Replay window")
 struct ReplayWindowTests {
-    @Test("the first counter may be any", arguments: [0, 1, 1_023, 1_024, 99_999, UInt64.max])
+    @Test("the first counter can have any value", arguments: [0, 1, 1_023, 1_024, 99_999, UInt64.max])
     func beginsAnywhere(first: UInt64) {
         var window = ReplayWindow()
         #expect(window.isFresh(first))

@@ -5,7 +5,7 @@ import Testing
 struct SealTests {
     private typealias Support = SealingSupport
 
-    @Test("what is sealed opens, whatever its size", arguments: [0, 1, 15, 16, 17, 500, 1_153])
+    @Test("payloads of any size round-trip", arguments: [0, 1, 15, 16, 17, 500, 1_153])
     func opens(size: Int) throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -32,7 +32,7 @@ struct SealTests {
         #expect(opener.packet(largest + [0]) == .dropped(.oversized))
     }
 
-    @Test("a frame has a limit too")
+    @Test("frames have a size limit")
     func framesHaveALimit() throws {
         let sealer = try Support.sealer()
         let opener = try Support.opener()
@@ -45,7 +45,7 @@ struct SealTests {
         #expect(opener.answer(tooLarge, to: request.mark) == .dropped(.oversized))
     }
 
-    @Test("a name without bytes, or with too many, seals nothing", arguments: [0, 256])
+    @Test("sealing fails for an empty or overlong node name", arguments: [0, 256])
     func namesHaveALimit(nameSize: Int) throws {
         let sealer = try Support.sealer(MemberIdentity(name: String(repeating: "n", count: nameSize), epoch: 1))
         #expect(sealer.packet([1]) == nil)
@@ -64,7 +64,7 @@ struct SealTests {
                 let opening = opener.packet(changed)
                 #expect(opening.payload == nil, "byte \(index), bit \(bit)")
                 #expect(opener.senderCount == 0)
-                // What was tried in vain keeps nothing out.
+                // Failed attempts do not block the valid packet.
                 #expect(opener.packet(packet).payload != nil)
             }
         }
@@ -82,7 +82,7 @@ struct SealTests {
         #expect(opener.packet(packet).payload != nil)
     }
 
-    @Test("another cluster's packets do not open, though the key is the same")
+    @Test("another cluster's packets are dropped even with the same key")
     func separatesClusters() throws {
         let sealer = try Support.sealer(cluster: "green")
         let opener = try Support.opener()
@@ -90,7 +90,7 @@ struct SealTests {
         #expect(opener.packet(packet) == .dropped(.badSeal))
     }
 
-    @Test("each reason to drop has its name")
+    @Test("each invalid packet is dropped for the right reason")
     func namesReasons() throws {
         let opener = try Support.opener()
         let sealer = try Support.sealer()
@@ -119,7 +119,7 @@ struct SealTests {
         #expect(Set(PacketFault.allCases.map(\.name)).count == PacketFault.allCases.count)
     }
 
-    @Test("without keys the same rules hold as far as they can")
+    @Test("insecure mode applies the checks that need no key")
     func insecureClustersKeepTogether() throws {
         let sealer = try Support.sealer(Support.sender, .insecure)
         let other = try Support.sealer(Support.sender, cluster: "green", .insecure)
@@ -128,7 +128,7 @@ struct SealTests {
         let opener = try Support.opener(Support.receiver, .insecure)
         let packet = try #require(sealer.packet([1, 2]))
         #expect(opener.packet(packet).payload == [1, 2])
-        // Nothing is authentic, so nothing may be held against later packets.
+        // Unauthenticated packets must not create replay state.
         #expect(opener.packet(packet).payload == [1, 2])
         #expect(opener.packet(try #require(other.packet([1]))) == .dropped(.badSeal))
         #expect(opener.packet(try #require(keyed.packet([1]))) == .dropped(.unknownKey))

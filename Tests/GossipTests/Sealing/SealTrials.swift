@@ -2,11 +2,11 @@ import Gossip
 import TestSupport
 import Testing
 
-@Suite("Sealed bytes of an attacker")
+@Suite("Fuzzing of sealed packets")
 struct SealTrials {
     private typealias Support = SealingSupport
 
-    @Test("random, cut, joined and changed bytes change nothing")
+    @Test("random, truncated, spliced and mutated bytes change no state")
     func changesNothing() async throws {
         try await tryInputs(150) { maker in
             let opener = try Support.opener()
@@ -30,7 +30,7 @@ struct SealTrials {
         }
     }
 
-    @Test("a frame that will be dropped is known by its beginning")
+    @Test("an invalid frame is detected from its header")
     func foreseesDrops() throws {
         let sealer = try Support.sealer()
         let stranger = try Support.sealer(Support.sender, .sealed(Support.ring(50)))
@@ -57,7 +57,7 @@ struct SealTrials {
         case 3:
             return Array(bytes.prefix(maker.below(bytes.count + 1))) + maker.element(samples).suffix(maker.below(60))
         default:
-            // In the header, where the decisions are.
+            // Mutate the header, which drives most branches.
             return maker.mutated(Array(bytes.prefix(31)), pieces: ["\0"]) + bytes.dropFirst(31)
         }
     }

@@ -1,7 +1,7 @@
 import Gossip
 import Testing
 
-/// What the tests of sealing share.
+/// Shared helpers for the sealing tests.
 enum SealingSupport {
     static let cluster = "blue"
     static let transferMax = 64 << 10
@@ -44,7 +44,7 @@ enum SealingSupport {
         )
     }
 
-    /// A sealer that expectations can call, which take no mutating calls.
+    /// Wraps a sealer in a class, since `#expect` cannot call mutating methods.
     final class Sealer {
         private var sealer: PacketSealer
 
@@ -58,7 +58,7 @@ enum SealingSupport {
         func answer(_ payload: [UInt8], to request: SealMark) -> [UInt8]? { sealer.answer(payload, to: request) }
     }
 
-    /// An opener that expectations can call, which take no mutating calls.
+    /// Wraps an opener in a class, since `#expect` cannot call mutating methods.
     final class Opener {
         private var opener: PacketOpener
 

@@ -3,7 +3,7 @@ import TestSupport
 
 @testable import Gossip
 
-/// A message of a payload.
+/// A decoded gossip message.
 enum Said: Equatable {
     case ping(Ping)
     case ack(UInt64)
@@ -93,30 +93,30 @@ extension [UInt8] {
 }
 
 extension PayloadWriter {
-    /// Appends a decision about a weight or a drain.
+    /// Appends an override about a weight or a drain.
     @discardableResult
     mutating func override(_ decision: Decision, wall: UInt64? = nil) -> Bool { self.decision(decision, wall: wall) }
 }
 
 extension PayloadReader {
-    /// Reads a decision about a weight or a drain.
+    /// Reads an override about a weight or a drain.
     mutating func override(wall: UInt64? = nil) -> Decision? { decision(.override, wall: wall) }
 }
 
-/// A single machine; the test takes the part of all other members and of time.
+/// Drives one gossip machine, with the test acting as all other members and the clock.
 struct Script {
     static let wallStart: UInt64 = 1_700_000_000_000
     static let own = MemberIdentity(name: "own", epoch: wallStart)
 
     var machine: GossipMachine
     var now = Duration.zero
-    /// By how much the wall clock is ahead of its start plus the time that has passed.
+    /// The wall clock's offset from its start time plus the elapsed time.
     var wallOffset: Int64 = 0
     var wake: Duration?
     /// All effects so far, except for timers.
     var done: [GossipEffect] = []
 
-    /// The default settings without checks of links, which have tests of their own, and without waiting to be found.
+    /// The default settings, without link checks (tested separately) or the discovery timeout.
     static let settings: GossipSettings = {
         var settings = GossipSettings()
         settings.linkInterval = .seconds(1 << 40)
@@ -208,12 +208,7 @@ struct Script {
         return (answer.map(Said.all), note(effects))
     }
 
-    /// Lets time pass, with all timers that the machine asks for.
-    ///
-    /// - Parameters:
-    ///   - duration: How long.
-    ///   - isOver: Whether to stop before.
-    /// - Returns: All that was done.
+    /// Advances time, firing timers until `duration` passes or an effect satisfies `isOver`, and returns the effects.
     @discardableResult
     mutating func pass(_ duration: Duration, until isOver: (GossipEffect) -> Bool = { _ in false }) -> [GossipEffect] {
         let end = now + duration
@@ -284,6 +279,6 @@ extension [GossipEffect] {
 }
 
 extension GossipEffect {
-    /// Whether it asks for a TCP exchange.
+    /// Whether the effect starts a TCP exchange.
     var isExchange: Bool { if case .exchange = self { true } else { false } }
 }

@@ -118,7 +118,7 @@ import Testing
         #expect(answer.contains(.opinions(Script.identity(2), [aged])))
         #expect(answer.contains(.override(decision)))
         for index in 1...2 { #expect(answer.contains(.member(Script.record(index)))) }
-        // What was not stated for long is not handed on.
+        // Stale reports are not forwarded.
         script.now += .seconds(11)
         script.machine.agenda.asked = nil
         let later = try #require(script.ask(3) { $0.flags(.stateRequest, 4) }.answer)
@@ -164,7 +164,7 @@ import Testing
         var script = Script.running(2)
         let key = BackendKey(rawValue: 4)
         let own = Opinion(key: key, isUp: false, streak: 3, ageMilliseconds: 900)
-        // It was 300 ms old when it was sent off, before the member's own.
+        // The report was 300 ms old when sent, which was before the member's direct one.
         let late = Opinion(key: key, isUp: true, streak: 9, ageMilliseconds: 300)
         func transfer() -> [GossipEffect] {
             script.ask(2) { writer in
@@ -175,7 +175,7 @@ import Testing
         script.hear(1) { $0.load(LoadPart(sequence: 1, opinions: [own])) }
         script.pass(.milliseconds(100))
         #expect(transfer().opinions == [:])
-        // A member that says nothing itself any more, but lives for others, is heard through them.
+        // Forwarded reports are accepted once a live member stops reporting directly.
         for _ in 0..<40 {
             script.hear(1) { $0.load(LoadPart(sequence: 2)) }
             script.pass(.milliseconds(100))

@@ -45,7 +45,7 @@ import Testing
         #expect(asked.map(\.to) == Array(seeds[..<3]))
         #expect(asked.first?.request.first == .stateRequest(.all))
         #expect(asked.first?.request.dropFirst().first == .member(script.machine.ownRecord))
-        // Nobody waits for the dead ones.
+        // Dead seeds do not delay the others.
         asked += joining(script.pass(.milliseconds(250)))
         #expect(asked.map(\.to) == seeds)
         #expect(joining(script.pass(.seconds(1))).isEmpty)
@@ -83,7 +83,7 @@ import Testing
         var script = Script(settings: settings)
         script.step(.start(seeds: seeds))
         let own = script.machine.answer(now: script.moment, request: [1], sender: Script.own).answer
-        /// Passes time, in which this node itself answers at its seed.
+        /// Advances time while the seed address leads back to this node.
         func pass(_ time: Duration) -> [(id: UInt64, to: PeerAddress, request: [Said])] {
             var asked = joining(script.pass(time))
             for exchange in asked where exchange.to == Script.address(9) {
@@ -134,7 +134,7 @@ import Testing
 
     /// Requests for the cluster's state.
     private func joining(_ effects: [GossipEffect]) -> [(id: UInt64, to: PeerAddress, request: [Said])] {
-        // Seeds are asked whether they live as well.
+        // Seeds also get liveness probes, which are filtered out.
         effects.exchanges.filter { $0.request.first == .stateRequest(.all) }
     }
 
@@ -147,7 +147,7 @@ import Testing
         )
         #expect(exchange.to == Script.address(1))
         #expect(exchange.request.first == .stateRequest(.all))
-        // It is asked once a round; then there is a pause, and the seed's turn.
+        // The member is tried once per round. After a delay, the seed is tried again.
         #expect(script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil)).exchanges.isEmpty)
         exchange = try #require(
             script.pass(.seconds(2)).exchanges.first { $0.request.first == .stateRequest(.all) }

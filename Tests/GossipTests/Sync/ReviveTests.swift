@@ -2,7 +2,7 @@ import Testing
 
 @testable import Gossip
 
-/// The dead and the seeds are probed for ever: so partitions heal.
+/// Dead members and seeds are probed indefinitely, so that partitions heal.
 @Suite struct ReviveTests {
     @Test func the_dead_and_the_seeds_are_asked_in_turn_for_ever() {
         var script = Script.running(2, seeds: [Script.address(1), Script.address(30)])
@@ -20,7 +20,7 @@ import Testing
                 script.step(.exchangeEnded(id: exchange.id, answer: nil, sender: nil))
             }
         }
-        // 24 seconds are 16 turns, 8 for each of the two, a quarter of them over TCP.
+        // 24 seconds allow 16 attempts, 8 per target, a quarter of them over TCP.
         let dead = script.done.sent(to: 1).compactMap(\.ping)
         let seed = script.done.sent(to: 30).compactMap(\.ping)
         #expect(dead.count == 6 && dead.allSatisfy { $0.target == Script.target(1) && $0.wantsRecord })
@@ -41,7 +41,7 @@ import Testing
             script.hear(2) { $0.load(LoadPart(sequence: 1)) }
             script.pass(.milliseconds(200))
         }
-        // Four seconds are two turns of the likely places, and two of the others.
+        // Four seconds allow two attempts on likely addresses and two on the rest.
         #expect(script.done.sent(to: 30).contains { $0.ping != nil })
         #expect(script.done.sent(to: 1).contains { $0.ping != nil })
         #expect((100..<250).contains { script.done.sent(to: $0).contains { $0.ping != nil } })
@@ -74,7 +74,7 @@ import Testing
         }
         let payload = try #require(question)
         #expect(payload.count > 1_000 && payload.count <= 1_100)
-        // The other has never heard of the sender: it answers with its record all the same, and not with more bytes.
+        // The receiver does not know the sender, but still returns its record within the request's size.
         let sender = MemberIdentity(name: "z", epoch: 1)
         let effects = other.step(.packet(payload: payload, sender: sender, source: Script.address(77)))
         #expect(effects.sent(to: Script.address(77)).contains(.member(other.machine.ownRecord)))
