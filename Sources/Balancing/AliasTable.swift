@@ -1,22 +1,23 @@
-/// A draw by weight from 64 random or hashed bits in constant time: Walker's alias method, in Vose's form (1991).
+/// Weighted sampling in constant time from 64 random or hashed bits, using Walker's alias method (Vose, 1991).
 ///
-/// The table is computed in whole numbers, so it is the same on every node.
+/// The table uses integer arithmetic, so it is identical on every node.
 struct AliasTable: Sendable {
     private struct Column: Sendable {
-        /// The part of the column that belongs to its own backend, as a fraction of 2^64; `.max` when all of it does.
+        /// The probability of the column's primary backend, as a fraction of 2^64.
+        ///
+        /// `.max` means always.
         var own: UInt64
-        /// The backend that the rest belongs to.
+        /// The backend chosen above the threshold.
         var other: UInt32
     }
 
     private let columns: [Column]
 
-    /// Whether there is nothing to draw.
     var isEmpty: Bool { columns.isEmpty }
 
-    /// A table in O(count).
+    /// Builds the table in O(count).
     ///
-    /// - Parameter weights: At least 1 each.
+    /// Each weight must be at least 1.
     init(weights: [Int]) {
         let total = weights.reduce(0, +)
         let count = weights.count
@@ -34,10 +35,9 @@ struct AliasTable: Sendable {
         self.columns = columns
     }
 
-    /// The position of the weight that `bits` draw.
+    /// Returns the index of the weight that 64 well-mixed bits select.
     ///
-    /// - Parameter bits: 64 well-mixed bits; the table must not be empty.
-    /// - Returns: A position in the list of weights.
+    /// The table must not be empty.
     func draw(_ bits: UInt64) -> Int {
         let (column, fraction) = bits.multipliedFullWidth(by: UInt64(columns.count))
         let position = Int(truncatingIfNeeded: column)

@@ -1,16 +1,16 @@
 import Synchronization
 
-/// What a backend is serving now for this node: its exact in-flight counter, shared by all event loops.
+/// This node's exact in-flight counter for one backend, shared by all event loops.
 ///
-/// The object is the backend's identity across snapshots: a new ``PickTable`` that is given the same object continues with its
-/// counts, and exchanges that began under the old table are released into it.
+/// The object identifies the backend across snapshots. A new ``PickTable`` given the same object keeps its counts,
+/// including exchanges that began under the old table.
 package final class BackendLoad: Sendable {
-    /// Running totals of the exchanges that ended at a backend; the difference of two values tells what ended in between.
+    /// Cumulative totals of a backend's completed exchanges.
     package struct Totals: Sendable, Equatable {
         package var ended: Int
-        /// The sum of the nanoseconds that they were in flight.
+        /// The total time in flight.
         package var nanoseconds: Int
-        /// Those that failed by the backend's fault.
+        /// The number of failures caused by the backend.
         package var failed: Int
 
         package init(ended: Int = 0, nanoseconds: Int = 0, failed: Int = 0) {
@@ -20,12 +20,11 @@ package final class BackendLoad: Sendable {
         }
     }
 
-    /// The counters: in flight, ended, their nanoseconds, failed.
+    /// The counters for in-flight exchanges, completions, total nanoseconds and failures.
     ///
-    /// All access is relaxed, because they order nothing but themselves.
+    /// All access is relaxed, since they guard no other memory.
     let counter = PaddedCounter(repeating: 0)
 
-    /// A backend with nothing in flight.
     package init() {}
 
     /// Exchanges, TCP connections or UDP sessions in flight now.
@@ -33,22 +32,20 @@ package final class BackendLoad: Sendable {
         counter.address.pointee.load(ordering: .relaxed)
     }
 
-    /// Counts one more in flight, without a limit.
+    /// Increments the in-flight count unconditionally.
     package func increment() {
         counter.address.pointee.wrappingAdd(1, ordering: .relaxed)
     }
 
-    /// Counts one less in flight; each call must match one increment or one successful ``tryAcquire(max:)``.
+    /// Decrements the in-flight count.
+    ///
+    /// Each call must match an increment or a successful ``tryAcquire(max:)``.
     package func decrement() {
         let left = counter.address.pointee.wrappingSubtract(1, ordering: .relaxed).newValue
         assert(left >= 0, "released more often than acquired")
     }
 
-    /// Counts one less in flight, and adds the exchange to the totals.
-    ///
-    /// - Parameters:
-    ///   - nanoseconds: How long it was in flight.
-    ///   - isFailure: Whether it failed by the backend's fault.
+    /// Decrements the in-flight count, and records the exchange's duration and whether the backend failed.
     package func end(nanoseconds: UInt64, isFailure: Bool = false) {
         decrement()
         (counter.address + 1).pointee.wrappingAdd(1, ordering: .relaxed)
@@ -56,12 +53,12 @@ package final class BackendLoad: Sendable {
         if isFailure { (counter.address + 3).pointee.wrappingAdd(1, ordering: .relaxed) }
     }
 
-    /// Adds a failure by the backend's fault to the totals.
+    /// Records a failure caused by the backend.
     package func fail() {
         (counter.address + 3).pointee.wrappingAdd(1, ordering: .relaxed)
     }
 
-    /// The totals of what ended by ``end(nanoseconds:isFailure:)``.
+    /// The totals recorded by ``end(nanoseconds:isFailure:)``.
     package var totals: Totals {
         Totals(
             ended: (counter.address + 1).pointee.load(ordering: .relaxed),
@@ -70,17 +67,14 @@ package final class BackendLoad: Sendable {
         )
     }
 
-    /// Counts one more in flight if fewer than `max` are; never exceeds it, whatever other loops do meanwhile.
-    ///
-    /// - Parameter max: The most that may be in flight; 0 refuses all.
-    /// - Returns: Whether it was counted.
+    /// Atomically increments the in-flight count if it is below `max`, and returns whether it did.
     package func tryAcquire(max: Int) -> Bool {
         counter.address.pointee.tryIncrement(max: max)
     }
 }
 
 extension Atomic where Value == Int {
-    /// Adds one if the value is below `max`, in one step.
+    /// Atomically increments the value if it is below `max`.
     func tryIncrement(max: Int) -> Bool {
         var seen = load(ordering: .relaxed)
         while seen < max {

@@ -1,16 +1,14 @@
-/// Divides a pool's backends into those in use and the backups that are spared as long as these can take requests.
+/// Splits a pool into active backends and standby backups.
 ///
-/// In use are those with the lowest ``PickTable/Backend/backup`` among all that take new work. The others get a request only
-/// after it was offered to each of these, but still serve the sessions that they already have.
+/// The active ones are the available backends with the lowest ``PickTable/Backend/backup`` tier. A standby backend gets
+/// a request only after all active ones were tried, but keeps serving its existing sessions.
 package struct BackupTiers {
-    /// All backends in configured order; the spared ones are marked as taking no new work.
+    /// All backends in configured order, with the standby ones marked unusable.
     package let inUse: [PickTable.Backend]
-    /// The same with only the spared ones taking new work; nil when none is spared.
+    /// All backends with only the standby ones usable, or nil if there are none.
     package let spares: [PickTable.Backend]?
 
-    /// Divides the backends of a pool.
-    ///
-    /// - Parameter backends: All of them, in configured order.
+    /// Splits a pool's backends, given in configured order.
     package init(_ backends: [PickTable.Backend]) {
         let tier = backends.lazy.filter(\.isOpen).map(\.backup).min()
         guard let tier, backends.contains(where: { $0.isOpen && $0.backup > tier }) else {

@@ -1,4 +1,4 @@
-/// Keys for hash algorithms that stand for a client's address.
+/// Derives hash balancing keys from client addresses.
 package enum ClientKey {
     /// The key of a client address.
     ///

@@ -8,14 +8,10 @@ struct Gate: @unchecked Sendable {
     let counter: UnsafeMutablePointer<Atomic<Int>>
     /// 1 / weight, or infinity without a weight.
     let reciprocalWeight: Float
-    /// The most that may be in flight; 0 for a backend that takes no new work.
+    /// The in-flight limit, or 0 for a backend that accepts no new work.
     let limit: Int32
 
-    /// The gate of a backend.
-    ///
-    /// - Parameters:
-    ///   - backend: The backend.
-    ///   - weight: Its weight, or the part of it that it gets for now.
+    /// Creates a backend's slot with the given effective weight.
     init(_ backend: PickTable.Backend, weight: Float) {
         counter = backend.load.counter.address
         reciprocalWeight = 1 / weight
@@ -29,7 +25,7 @@ struct Gate: @unchecked Sendable {
         inFlight < Int(limit)
     }
 
-    /// Counts one more in flight if a limit allows: the gate's own, or a stricter one.
+    /// Increments the in-flight count if it is below `limit`, which may be stricter than the slot's own.
     func tryAcquire(limit: Int32) -> Bool {
         if limit == .max {
             counter.pointee.wrappingAdd(1, ordering: .relaxed)

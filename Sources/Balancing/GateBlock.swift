@@ -1,9 +1,9 @@
 import Synchronization
 
-/// Eight gates side by side, scored at once in vector registers.
+/// Eight backend slots, scored together with SIMD.
 ///
-/// Lanes without a backend have a counter that stays 0, an infinite reciprocal weight and an index that no backend has, so their
-/// score is infinite. Sendable because the pointers never change and lead to atomics.
+/// Unused lanes have a zero counter, an infinite reciprocal weight and an invalid index, so their score is infinite.
+/// Sendable because the pointers never change and point to atomics.
 struct GateBlock: @unchecked Sendable {
     /// The counter that lanes without a backend point at.
     private static let nobody = PaddedCounter(repeating: 0)
@@ -15,11 +15,9 @@ struct GateBlock: @unchecked Sendable {
     private var limits = SIMD8<Int32>(repeating: 0)
     private(set) var indices = SIMD8<UInt32>(repeating: .max)
 
-    /// A block of up to eight gates.
+    /// Creates a block from up to eight slots and their configured indices.
     ///
-    /// - Parameters:
-    ///   - gates: One for each lane, from the first on; nil where there is none.
-    ///   - configured: The configured index of each.
+    /// Nil leaves a lane unused.
     init(_ gates: [Gate?], configured: [Int]) {
         func counter(_ lane: Int) -> Counter {
             lane < gates.count ? gates[lane]?.counter ?? Self.nobody.address : Self.nobody.address

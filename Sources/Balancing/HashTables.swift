@@ -1,6 +1,8 @@
-/// What a hash algorithm precomputes of all backends with a weight; empty for the other algorithms.
+/// The precomputed lookup tables of a hash algorithm.
+///
+/// Empty for other algorithms.
 struct HashTables: Sendable {
-    /// The table that maps a key's hash to a rank in the roster.
+    /// Maps a key's hash to a rank in the ``HashBackendList``.
     let mapping: Mapping
     private let roster: HashRoster?
     /// The configured index of each rank.
@@ -15,7 +17,7 @@ struct HashTables: Sendable {
         case maglev(MaglevTable)
     }
 
-    /// Builds what `algorithm` needs, or takes it from `previous` where weights and names are the same.
+    /// Builds the tables for `algorithm`, reusing `previous` if names and weights are unchanged.
     init(_ algorithm: BalancingAlgorithm, _ backends: [PickTable.Backend], previous: HashTables?) {
         guard algorithm.goesByKey else {
             (mapping, roster, rankIndices, rankHashes) = (.nothing, nil, [], [])

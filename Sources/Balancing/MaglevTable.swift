@@ -1,4 +1,4 @@
-/// A Maglev look-up table: Eisenbud and others, "Maglev: A Fast and Reliable Software Network Load Balancer", NSDI
+/// A Maglev lookup table: Eisenbud and others, "Maglev: A Fast and Reliable Software Network Load Balancer", NSDI
 /// 2016, 3.4; weighted as Envoy does it.
 ///
 /// The backends take turns to claim free slots, each in the order of its own permutation of all slots, which only its
@@ -7,7 +7,9 @@
 struct MaglevTable: Sendable {
     /// Sizes to choose from, all prime, so that every skip visits all slots; the first two are the paper's.
     private static let sizes = [65_537, 655_373, 5_000_011]
-    /// The average number of slots for a backend, at least: with fewer, single slots would distort the shares.
+    /// The minimum average number of slots per backend.
+    ///
+    /// With fewer, single slots would distort the shares.
     private static let slotsOfMean = 16
     private static let offsetSeed: UInt64 = 1
     private static let skipSeed: UInt64 = 2
@@ -17,7 +19,7 @@ struct MaglevTable: Sendable {
 
     var count: Int { ranks.count }
 
-    /// A table in O(slots * log(slots)) on the average.
+    /// Builds the table in O(slots * log(slots)) on average.
     init(_ roster: HashRoster) {
         guard let heaviest = roster.entries.map(\.weight).max() else {
             ranks = []

@@ -1,20 +1,19 @@
 import Synchronization
 
-/// A few counters for one purpose that all event loops share, on a cache line of their own.
+/// A few related atomic counters on a dedicated cache line, shared by all event loops.
 ///
-/// So loops that use different counters do not slow each other down. The class gives the counters an address that dense tables
-/// can point at.
+/// The padding avoids false sharing, and the class gives the counters a stable address for dense tables to point at.
 final class PaddedCounter: Sendable {
     /// Size and alignment of the allocation, in bytes: a cache line on x86-64 and most of ARM.
     private static let cacheLine = 64
     private static let count = 4
 
-    /// The first counter in place; valid as long as this object lives.
+    /// The address of the first counter, valid for this object's lifetime.
     ///
-    /// Sharing the pointer is safe because it never changes and all access to what it points at is atomic.
+    /// Sharing it is safe because it never changes and all access through it is atomic.
     nonisolated(unsafe) let address: UnsafeMutablePointer<Atomic<Int>>
 
-    /// Counters that all stand at `value`.
+    /// Initializes all counters to `value`.
     init(repeating value: Int) {
         let line = UnsafeMutableRawPointer.allocate(byteCount: Self.cacheLine, alignment: Self.cacheLine)
         address = line.bindMemory(to: Atomic<Int>.self, capacity: Self.count)

@@ -1,4 +1,4 @@
-/// What a picker decided for one request.
+/// The result of choosing a backend for a request.
 package enum Pick: Sendable, Equatable {
     /// The backend with this index, whose in-flight counter already counts the request.
     ///
@@ -6,26 +6,30 @@ package enum Pick: Sendable, Equatable {
     case backend(Int)
     /// Backends could serve the request but all of them are at their `max_connections`: waiting may help.
     case full
-    /// No backend is usable that the request was not already offered to: waiting does not help.
+    /// No usable, untried backend is left, so waiting does not help.
     case none
 }
 
 /// How a pool chooses a backend for each request.
 package enum BalancingAlgorithm: Sendable, Hashable, CaseIterable {
-    /// In turn, in exact proportion to the weights.
+    /// Round robin in exact proportion to the weights.
     case roundRobin
-    /// The backend with the least in flight for its weight.
+    /// The backend with the lowest in-flight count relative to its weight.
     case leastConnections
-    /// The better of two drawn at random by weight.
+    /// The less loaded of two weighted random choices.
     case random
-    /// By a hash of the key over a table of weights; cheap, but a changed list of backends moves most keys.
+    /// Hashes the key into a weighted table.
+    ///
+    /// This is cheap, but changing the backends remaps most keys.
     case ipHash
-    /// By weighted rendezvous hashing of the key: an added, removed or reweighted backend moves only its share of the keys.
+    /// Weighted rendezvous hashing.
+    ///
+    /// Adding, removing or reweighting a backend remaps only its share of the keys.
     case consistentHash
-    /// By a hash of the key into a Maglev table; as fast with thousands of backends as with two, and moves few keys more.
+    /// Maglev hashing, which is equally fast for any number of backends and remaps slightly more keys.
     case maglev
 
-    /// Whether the request's key decides, not the load or a round-robin turn.
+    /// Whether the request's hash key determines the backend.
     var goesByKey: Bool {
         switch self {
         case .ipHash, .consistentHash, .maglev: true

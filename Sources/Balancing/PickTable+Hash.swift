@@ -2,7 +2,7 @@ import Base
 
 /// Picks by the hash of a key.
 ///
-/// The choice depends only on the key, the roster, and which backends are usable, tried or full. So nodes that agree on health
+/// The choice depends only on the key, the backends, and which backends are usable, tried or full. So nodes that agree on health
 /// send a key to the same backend, and when a backend is missing, only its own keys move.
 extension PickTable {
     /// Consistent hashing: the key's owner, or the next best backend if that cannot take the request.

@@ -1,10 +1,10 @@
 import Base
 
-/// Picks by load or in turn; each function looks at one tier.
+/// Load-based and round-robin picks within one tier.
 extension PickTable {
-    /// Picks a backend of one tier and counts the request as in flight there.
+    /// Picks a backend in one tier and increments its in-flight count.
     ///
-    /// - Returns: Its index; nil when none of the tier can take the request, and no counter has changed.
+    /// Returns nil, changing no counter, if none is available.
     @inline(__always)
     func acquire(inFar isFar: Bool, random: inout FastGenerator, tried: Tried) -> Int? {
         switch (algorithm, isFar) {
@@ -21,10 +21,11 @@ extension PickTable {
         }
     }
 
-    /// Least connections with different weights, by the node's own counts: one backend drawn by weight, if nothing is in flight there.
+    /// For least connections on local counts with unequal weights, draws a backend by weight and takes it if it is
+    /// idle.
     ///
-    /// While little is in flight, `(in flight + 1) / weight` is least at the heaviest backend for every request, and the others would
-    /// get none at all. With the draw they get their shares. The cluster's targets do the same by ``TieDraw``.
+    /// Under light load, the heaviest backend always has the lowest `(in flight + 1) / weight`, which would starve the
+    /// others. With cluster targets, ``TieBreaker`` serves the same purpose.
     @inline(__always)
     private func acquireIdle(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
         guard let table = tier.draw, !table.isEmpty, reader?.isCoordinated != true else { return nil }
@@ -94,11 +95,11 @@ extension PickTable {
         return acquireByTarget(reader, from: tier, random: &random, tried: tried)
     }
 
-    /// The backend with the least `(in flight + 1) / weight` on this node; equals have equal chances.
+    /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
     @inline(__always)
     private func acquireByOwnCounts(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
-        // Another event loop may take a backend's last free place between the scan and the attempt to take it. That request has
-        // succeeded then, and the next scan sees the new count.
+        // Another event loop may take a backend's last free slot between the scan and the acquire. The next scan then
+        // sees the new count.
         while let position = tier.usable.leastLoaded(random: &random, tried: tried) {
             let gate = tier.usable.gates[position]
             if gate.tryAcquire(limit: gate.limit) { return tier.usable.index(position) }
@@ -106,8 +107,9 @@ extension PickTable {
         return nil
     }
 
-    /// The same when limits can change: checks one backend after the other, since the vectors contain only the table's fixed
-    /// limits.
+    /// Least connections with dynamic limits.
+    ///
+    /// Scans one backend at a time, since the vectors hold only the fixed limits.
     private func acquireWithinLimits(from tier: borrowing Tier, random: inout FastGenerator, tried: Tried) -> Int? {
         while true {
             var (least, chosen, ties) = (Float.infinity, -1, 1)
@@ -131,7 +133,7 @@ extension PickTable {
     /// The number of candidates that an algorithm tries before it falls back to a scan of all backends.
     private static var attemptsMax: Int { 8 }
 
-    /// A second draw that differs from the first; the first again only when there is no other.
+    /// Draws a backend other than `first`, unless it is the only one.
     private func drawOther(
         than first: Int,
         among count: Int,

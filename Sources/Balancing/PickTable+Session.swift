@@ -1,18 +1,12 @@
-/// Picks for requests that belong to a session.
+/// Picks for sticky sessions.
 extension PickTable {
-    /// Whether a backend takes new work.
-    ///
-    /// - Parameter index: The backend.
-    /// - Returns: False for one that serves at most its existing sessions.
+    /// Whether a backend accepts new work, as opposed to only its existing sessions.
     package func takesNewWork(_ index: Int) -> Bool { gates[index].limit > 0 }
 
-    /// Counts one more in flight at a session's backend, if that can take the request: a backend that takes no new work may still
-    /// serve its sessions, up to its `max_connections`.
+    /// Acquires a sticky session's backend, unless it was already tried or is unavailable.
     ///
-    /// - Parameters:
-    ///   - index: The backend.
-    ///   - tried: Backends this request was already offered to.
-    /// - Returns: Whether it was counted; the caller must then call ``release(_:)`` once.
+    /// A backend that accepts no new work may still serve its sessions, up to `max_connections`. On success the caller
+    /// must call ``release(_:)`` once.
     package func acquire(session index: Int, tried: Tried = Tried()) -> Bool {
         guard gates.indices.contains(index), !tried.contains(index) else { return false }
         if gates[index].limit > 0 { return tryAcquire(index, tried: tried) }
@@ -20,16 +14,10 @@ extension PickTable {
         return gates[index].tryAcquire(limit: min(sessionLimits[index], reader?.limit(index) ?? .max))
     }
 
-    /// Picks a backend by weighted rendezvous hashing (Thaler and Ravishankar, 1998), whatever the pool's algorithm: the
-    /// same on every node that knows the same backends to be usable.
+    /// Picks a backend by weighted rendezvous hashing in O(count), regardless of the pool's algorithm.
     ///
-    /// O(count).
-    ///
-    /// - Parameters:
-    ///   - key: What is hashed.
-    ///   - nameHashes: By backend, a hash of its name.
-    ///   - tried: Backends this request was already offered to.
-    /// - Returns: The backend, or why there is none.
+    /// Nodes that agree on the usable backends pick the same one (Thaler and Ravishankar, 1998). `nameHashes` has the
+    /// hash of each backend's name.
     package func acquire(key: UInt64, nameHashes: [UInt64], tried: Tried = Tried()) -> Pick {
         let pick = acquireByRendezvous(key: Rendezvous.Key(key), names: nameHashes, tried: tried) { $0 }
         guard pick == .none, let spare else { return pick }

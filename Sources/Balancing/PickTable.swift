@@ -1,37 +1,43 @@
 package import Base
 
-/// A pool's picker: an immutable snapshot of its backends, from which every event loop picks without locks.
+/// An immutable snapshot of a pool's backends, from which all event loops pick without locks.
 ///
-/// The control side builds a new table whenever weights, health or the list of backends change, and publishes it
-/// whole. The only things that change beneath it are atomics, the backends' ``BackendLoad`` and the
-/// ``RoundRobinCursor``, and these pass from table to table.
+/// The control plane publishes a new table whenever weights, health or backends change. The only mutable state is in
+/// the atomics of ``BackendLoad`` and ``RoundRobinCursor``, which carry over between tables.
 ///
-/// A pick allocates nothing. A backend that is down, has no weight, was tried or is at its `max_connections` is never
-/// picked; each algorithm then goes on to its own next candidate.
+/// A pick does not allocate. Backends that are down, have weight 0, were tried or are at `max_connections` are skipped
+/// in favour of the algorithm's next candidate.
 package final class PickTable: Sendable {
-    /// A backend as the table's maker describes it.
+    /// The input description of one backend.
     package struct Backend: Sendable {
-        /// Unique in the pool; decides, with the weight, which keys hash algorithms send to it.
+        /// The name, unique in the pool.
+        ///
+        /// With the weight, it determines which keys hash to this backend.
         package var name: String
-        /// Share of the pool's work relative to the others, 0...256, overrides applied; 0 takes none.
+        /// The relative weight after overrides, 0...256.
+        ///
+        /// Zero gets no traffic.
         package var weight: Int
-        /// Whether it may take new work now: up, not ejected, not draining.
+        /// Whether the backend is up and neither ejected nor draining.
         package var isUsable: Bool
-        /// Its in-flight counter, the same object in all snapshots.
+        /// The in-flight counter, shared by all snapshots.
         package var load: BackendLoad
-        /// The most in flight at a time, at least 1; nil for no limit.
+        /// The in-flight limit, at least 1, or nil for none.
         ///
-        /// From this node, exactly; with a ``TargetBoard`` from all nodes, approximately (``SharedLimit``).
+        /// It is exact on a single node. With ``SharedTargets`` it is cluster-wide and approximate
+        /// (``ClusterConnectionLimit``).
         package var maxConnections: Int?
-        /// The part of its weight that it gets for now, 0.01 to 1: slow start times ``SuccessFactor``.
+        /// The current weight multiplier, 0.01 to 1: slow start times ``SuccessFactor``.
         ///
-        /// Hash algorithms ignore it, since keys should not move for a while and back.
+        /// Hash algorithms ignore it, to avoid remapping keys temporarily.
         package var share: Float
-        /// Whether it is in the node's own zone, or zones play no part (``ZonePlan``); hash algorithms ignore it.
+        /// Whether the backend is in this node's zone, or zones are unused (``ZonePlan``).
+        ///
+        /// Hash algorithms ignore it.
         package var isNear: Bool
-        /// Whether it serves the sessions it has although it takes no new work.
+        /// Whether the backend serves existing sticky sessions while it accepts no new work.
         package var keepsSessions = false
-        /// Its number among the backups, 0 for none (``BackupTiers``).
+        /// The backup tier, or 0 for a primary backend (``BackupTiers``).
         package var backup = 0
 
         package init(
@@ -52,10 +58,9 @@ package final class PickTable: Sendable {
             self.isNear = isNear
         }
 
-        /// The weight times the share of it.
+        /// The weight multiplied by ``share``.
         package var effectiveWeight: Float { Float(weight) * min(1, max(0.01, share)) }
 
-        /// Whether it takes new work at all.
         var isOpen: Bool { isUsable && weight > 0 }
     }
 
@@ -63,18 +68,20 @@ package final class PickTable: Sendable {
     package static let weightMax = 256
 
     package let algorithm: BalancingAlgorithm
-    /// The turn counter, shared with the tables before and after this one.
+    /// The round-robin position, shared across successive tables.
     package let cursor: RoundRobinCursor
     /// The cluster's targets and limits; nil for a node that follows its own counts.
     package let board: TargetBoard?
 
     /// All backends in configured order; unusable ones have a limit of 0.
     let gates: [Gate]
-    /// By backend, the reciprocal of its configured weight, without ``Backend/share``: keys should not move temporarily.
+    /// Each backend's reciprocal weight, ignoring ``Backend/share`` so that keys are not remapped temporarily.
     let reciprocalWeights: [Float]
-    /// By backend, the limit for requests of existing sessions at a backend that takes no new work; empty when there is none.
+    /// The in-flight limit of each backend that serves only existing sessions.
+    ///
+    /// Empty if there is no such backend.
     let sessionLimits: [Int32]
-    /// The usable backends that are asked first: all of them without zones.
+    /// The usable backends in this node's zone, or all usable backends without zones.
     let near: Tier
     /// The usable backends of other zones.
     let far: Tier
@@ -85,24 +92,23 @@ package final class PickTable: Sendable {
     /// Set only for least connections with a board.
     let targets: TargetBlocks
     let reader: BoardReader?
-    /// The table of the spared backups, for requests that were offered to all backends in use; nil when no backup is spared.
+    /// The table of standby backups, if any, used once a request has tried all active backends.
     let spare: PickTable?
-    /// Keeps the counters alive that the gates point at.
+    /// Keeps alive the counters that the slots point at.
     private let loads: [BackendLoad]
 
-    /// A table for the pool's backends.
+    /// Builds a table for a pool's backends.
     ///
-    /// O(sum of weights * log(count)) for round robin, O(count) for least connections and random; O(table) for the
-    /// hash algorithms, unless names and weights are `previous`'s, whose table is then used on.
+    /// The cost is O(sum of weights * log(count)) for round robin and O(count) for least connections and random. Hash
+    /// algorithms cost O(table size), unless names and weights match `previous`.
     ///
     /// - Parameters:
-    ///   - algorithm: How backends are chosen.
-    ///   - backends: All of the pool's backends in configured order, usable or not; ``Pick/backend(_:)`` counts from 0
-    ///     in this order.
-    ///   - previous: The pool's last table, from which whatever is unchanged is taken over.
-    ///   - cursor: The turn counter; by default the last table's, or a new one.
-    ///   - board: The board of the ``PoolCoordinator`` that was made for these backends; nil without a cluster.
-    ///   - spares: All backends, with only the spared backups taking new work (``BackupTiers/spares``).
+    ///   - algorithm: The balancing algorithm.
+    ///   - backends: All backends in configured order, which ``PickResult/backend(_:)`` indexes.
+    ///   - previous: The pool's previous table, whose unchanged parts are reused.
+    ///   - cursor: The round-robin position. Defaults to the previous table's, or a new one.
+    ///   - board: The targets of the ``PoolCoordinator`` for these backends, or nil without a cluster.
+    ///   - spares: All backends, with only the standby backups usable (``BackupTiers/spares``).
     package init(
         algorithm: BalancingAlgorithm,
         backends: [Backend],
@@ -111,8 +117,8 @@ package final class PickTable: Sendable {
         board: TargetBoard? = nil,
         spares: [Backend]? = nil
     ) {
-        precondition(backends.allSatisfy { 0...Self.weightMax ~= $0.weight }, "a weight is 0 to 256")
-        precondition(board.map { $0.count == backends.count } ?? true, "a board is for one list of backends")
+        precondition(backends.allSatisfy { 0...Self.weightMax ~= $0.weight }, "weight must be 0 to 256")
+        precondition(board.map { $0.count == backends.count } ?? true, "targets must match the backend list")
         self.algorithm = algorithm
         self.cursor = cursor ?? previous?.cursor ?? RoundRobinCursor()
         self.board = board
@@ -148,13 +154,13 @@ package final class PickTable: Sendable {
     /// How many backends may take new work.
     package var usableCount: Int { near.usable.count + far.usable.count }
 
-    /// Picks a backend for one request and counts it as in flight there.
+    /// Picks a backend for a request and increments its in-flight count.
     ///
     /// - Parameters:
-    ///   - key: What hash algorithms hash, for example ``ClientKey/key(address:)``; the others ignore it.
-    ///   - random: The calling loop's generator.
-    ///   - tried: Backends this request was already offered to; they are not picked again.
-    /// - Returns: The backend, or why there is none; the counters are then as they were.
+    ///   - key: The key for hash algorithms, such as ``ClientKey/key(address:)``.
+    ///   - random: The calling event loop's generator.
+    ///   - tried: The backends to skip because this request already tried them.
+    /// - Returns: The backend, or the reason why there is none, in which case no counter changes.
     package func acquire(key: UInt64, random: inout FastGenerator, tried: Tried = Tried()) -> Pick {
         let pick = acquireInUse(key: key, random: &random, tried: tried)
         guard pick == .none, let spare else { return pick }
@@ -179,43 +185,34 @@ package final class PickTable: Sendable {
             ?? acquire(inFar: !isFar, random: &random, tried: tried)
     }
 
-    /// Ends what ``acquire(key:random:tried:)`` began: one less in flight.
-    ///
-    /// - Parameter index: The index that was picked from this very table.
+    /// Decrements the in-flight count of a backend picked from this table.
     package func release(_ index: Int) {
         loads[index].decrement()
     }
 
-    /// What is in flight at a backend now.
+    /// A backend's current in-flight count.
     ///
-    /// Faster than ``load(_:)``, because a table has the pointers to all counters side by side; that matters for thousands of
-    /// backends.
+    /// Faster than ``load(_:)`` with thousands of backends, because the counter pointers are contiguous.
     package func inFlight(_ index: Int) -> Int { gates[index].inFlight }
 
-    /// The in-flight counter of a backend.
-    ///
-    /// - Parameter index: The backend's place in configured order.
-    /// - Returns: The object the table was built with.
+    /// The in-flight counter of the backend at a configured index.
     package func load(_ index: Int) -> BackendLoad {
         loads[index]
     }
 
-    /// The present limit on what this node has in flight at a backend.
+    /// This node's current in-flight limit for a backend.
     func limit(_ index: Int) -> Int32 {
         let limit = gates[index].limit
         guard let reader, limit != .max else { return limit }
         return min(limit, reader.limit(index))
     }
 
-    /// Counts one more in flight at a backend unless it was tried, is not usable or has no room.
+    /// Increments a backend's in-flight count unless it was tried, is unusable or is full.
     func tryAcquire(_ index: Int, tried: Tried) -> Bool {
         !tried.contains(index) && gates[index].tryAcquire(limit: limit(index))
     }
 
-    /// Whether there is a backend that takes new work and that a request was not offered to yet, even if it is full.
-    ///
-    /// - Parameter tried: Backends the request was already offered to.
-    /// - Returns: False when only backends are left that it was offered to.
+    /// Whether an untried backend accepts new work, even if it is currently full.
     package func hasOther(than tried: Tried) -> Bool {
         hasOtherInUse(than: tried) || spare?.hasOther(than: tried) ?? false
     }

@@ -7,10 +7,11 @@ import Base
 /// the keys that it gains or loses. With a ring of points, the number of points has to be chosen, and keys of all backends move
 /// when that changes.
 struct Rendezvous: Sendable {
-    /// Backends of the same weight: among them the greatest number wins, and logarithms are only needed to compare different
-    /// weights.
+    /// Backends of equal weight.
+    ///
+    /// The highest hash wins within a group, so logarithms are needed only between groups.
     private struct Class: Sendable {
-        /// Their positions in `names`.
+        /// The group's positions in `names`.
         var places: Range<Int>
         var reciprocalWeight: Float
     }
@@ -20,7 +21,7 @@ struct Rendezvous: Sendable {
     /// The backends' ranks, by position in `names`.
     private let ranks: [UInt32]
 
-    /// Prepares the backends of a roster, whose names have these hashes.
+    /// Builds the table from the backends and their name hashes.
     init(_ roster: HashRoster, names: [UInt64]) {
         let weights = roster.weights
         let order = weights.indices.sorted { (weights[$0], $0) < (weights[$1], $1) }
@@ -56,18 +57,18 @@ struct Rendezvous: Sendable {
         return best.map { Int(self.ranks[$0]) }
     }
 
-    /// A key, ready to be compared.
+    /// A request key prepared for scoring.
     struct Key {
         private let one: UInt64
         private let other: UInt64
 
-        /// From 64 well-mixed bits.
+        /// Creates a key from 64 well-mixed bits.
         init(_ hash: UInt64) {
             self.one = hash
             self.other = Mixing.mix(hash)
         }
 
-        /// The number of the backend whose name has this hash.
+        /// Hashes this key together with a backend's name hash.
         @inline(__always)
         func number(_ name: UInt64) -> UInt64 {
             let product = (self.one ^ name).multipliedFullWidth(by: self.other ^ name)
@@ -89,7 +90,7 @@ struct Rendezvous: Sendable {
     }
 }
 
-/// The number above 0 and at most 1 that the leading 24 of 64 random bits stand for.
+/// Maps the top 24 of 64 random bits to (0, 1].
 private func unitInterval(_ bits: UInt64) -> Float {
     Float(UInt32(truncatingIfNeeded: bits &>> 40) &+ 1) * 0x1p-24
 }

@@ -6,22 +6,19 @@ import Synchronization
 package final class RoundRobinCursor: Sendable {
     private let turns: PaddedCounter
 
-    /// The purposes of the counters.
+    /// Selects the counter for the near tier, the far tier or the choice between them.
     enum Turn: Int {
         case near, far, choice
     }
 
-    /// A cursor.
+    /// Creates a cursor at `phase`, modulo the schedule's period.
     ///
-    /// - Parameter phase: The first turn, taken modulo the schedule's period: nodes that start at different phases do
-    ///   not send their first requests to the same backend.
+    /// Different phases keep nodes from starting with the same backend.
     package init(phase: UInt64 = 0) {
         turns = PaddedCounter(repeating: Int(truncatingIfNeeded: phase))
     }
 
-    /// A cursor whose first turn follows from the node's name, so that the nodes of a cluster are out of step.
-    ///
-    /// - Parameter node: The node's name.
+    /// Creates a cursor whose phase derives from the node's name, so that cluster nodes are out of step.
     package convenience init(node: String) {
         self.init(phase: XXH64.hash(node))
     }

@@ -2,15 +2,17 @@
 ///
 /// In the first `t` turns of a period a backend of share `f` has had its `t * f` turns to within less than one, which
 /// is the best possible: Tijdeman, "The chairman assignment problem", 1980. So every whole period is exact, and the
-/// turns of a heavy backend are spread out as nginx spreads them. A turn costs one look-up; nothing is computed and
+/// turns of a heavy backend are spread out as nginx spreads them. A turn costs one lookup; nothing is computed and
 /// nothing but a cursor is written while balancing, so all event loops can share it.
 struct SmoothSchedule: Sendable {
-    /// Positions in the list of weights, one for each turn; as long as the weights' sum over their common divisor.
+    /// The weight index for each turn.
+    ///
+    /// The period is the sum of the weights divided by their GCD.
     let turns: [UInt32]
 
-    /// Works out a period in O(sum of weights * log(count)).
+    /// Computes one period in O(sum of weights * log(count)).
     ///
-    /// - Parameter weights: At least 1 each.
+    /// Each weight must be at least 1.
     init(weights: [Int]) {
         let divisor = weights.reduce(0, Self.greatestCommonDivisor)
         guard weights.count > 1, divisor > 0 else {
@@ -40,7 +42,7 @@ private struct Builder {
     /// For each turn the head of a linked list of the backends released then; each backend is in one list at most.
     var released: [Int]
     var nextReleased: [Int]
-    /// A binary heap of those released, by deadline.
+    /// A binary heap of released backends, ordered by deadline.
     var heap: [Int] = []
 
     init(weights: [Int]) {
@@ -82,7 +84,9 @@ private struct Builder {
         released[turn] = position
     }
 
-    /// Whether `first` is due before `second`; of equals the one listed first.
+    /// Whether `first` is due before `second`.
+    ///
+    /// Ties go to the lower index.
     private func isEarlier(_ first: Int, _ second: Int) -> Bool {
         let left = ((had[first] + 1) * slack - 1) * weights[second]
         let right = ((had[second] + 1) * slack - 1) * weights[first]

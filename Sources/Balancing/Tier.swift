@@ -1,18 +1,17 @@
-/// A group of usable backends that are chosen by load or in turn, near or far (``ZonePlan``), and the precomputed tables for
-/// that.
+/// The usable backends of the near or far tier (``ZonePlan``), with precomputed tables for non-hash algorithms.
 ///
-/// Without zones a table has one tier.
+/// Without zones there is one tier.
 struct Tier: Sendable {
-    /// The longest period of a schedule while backends get only parts of their weights.
+    /// The maximum schedule period while some weights are scaled down.
     private static let turnsMax = 1 << 16
-    /// The number of steps that a weight is divided into while backends get only parts of them.
+    /// The number of steps per weight unit while some weights are scaled down.
     private static let resolution = 64
 
     let isFar: Bool
     let usable: UsableBackends
-    /// Round robin: positions among the usable backends.
+    /// The round-robin schedule over the usable backends.
     let schedule: SmoothSchedule?
-    /// Random, and least connections with different weights: positions among the usable backends.
+    /// The weighted sampler over the usable backends, for random and for least connections with unequal weights.
     let draw: AliasTable?
     private let weights: [Int]
 
@@ -36,9 +35,9 @@ struct Tier: Sendable {
         draw = isDrawn ? kept?.draw ?? AliasTable(weights: weights) : nil
     }
 
-    /// The effective weights as whole numbers, at least 1: the weights themselves when every backend gets the whole of it.
+    /// The effective weights as integers of at least 1.
     ///
-    /// Otherwise in 64ths of a weight, or in as fine parts as keep the sum, which is the length of a schedule, in bounds.
+    /// If any weight is scaled down, the unit is 1/64, or coarser where needed to bound the schedule's length.
     private static func wholeWeights(_ backends: [PickTable.Backend], _ chosen: [Int]) -> [Int] {
         let weights = chosen.map { backends[$0].weight }
         guard chosen.contains(where: { backends[$0].share < 1 }) else { return weights }

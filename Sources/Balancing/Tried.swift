@@ -1,24 +1,24 @@
-/// The backends one request has already been offered to, so that a retry goes elsewhere.
+/// The backends that a request has already tried, so that a retry goes elsewhere.
 ///
-/// A value of a few words without heap memory.
+/// Stored inline, without allocation.
 package struct Tried: Sendable, Equatable {
-    /// How many backends it can remember: a request is offered to one more than this at most.
+    /// The maximum number of entries, so a request can try at most one more backend than this.
     package static let capacity = 4
 
-    /// Indices in the order of insertion; unused places hold a value no index has.
+    /// The indices in insertion order.
+    ///
+    /// Unused entries are `.max`.
     private var indices = SIMD4<UInt32>(repeating: .max)
 
     package private(set) var count = 0
 
     package init() {}
 
-    /// Whether nothing was tried yet.
     package var isEmpty: Bool { count == 0 }
 
-    /// Remembers a backend.
+    /// Adds a ``PickTable`` index.
     ///
-    /// - Parameter index: The backend's index in the ``PickTable``.
-    /// - Returns: False when there is no room for it: then the request should fail.
+    /// Returns false if the set is full, in which case the request should fail.
     @discardableResult
     package mutating func insert(_ index: Int) -> Bool {
         if contains(index) { return true }
@@ -28,10 +28,7 @@ package struct Tried: Sendable, Equatable {
         return true
     }
 
-    /// Whether the backend was tried.
-    ///
-    /// - Parameter index: The backend's index in the ``PickTable``.
-    /// - Returns: True when it was inserted before.
+    /// Whether the backend at a ``PickTable`` index was tried.
     package func contains(_ index: Int) -> Bool {
         let wanted = UInt32(index)
         return indices[0] == wanted || indices[1] == wanted || indices[2] == wanted || indices[3] == wanted

@@ -7,7 +7,7 @@ struct UsableBackends: Sendable {
     /// The number of random backends that are examined for an idle one before a scan.
     private static let looks = 4
 
-    /// One gate for each backend, to examine a single one.
+    /// One slot per backend, for scalar access.
     let gates: [Gate]
     let indices: [UInt32]
     private let blocks: [GateBlock]
@@ -15,11 +15,7 @@ struct UsableBackends: Sendable {
     /// The score of the heaviest backend when it is idle: the lowest possible score.
     private let floor: Float
 
-    /// Packs some of a table's backends.
-    ///
-    /// - Parameters:
-    ///   - all: The gates of all backends in configured order.
-    ///   - chosen: The configured indices of the usable ones.
+    /// Packs the backends at the `chosen` configured indices.
     init(_ all: [Gate], chosen: [Int]) {
         let gates = chosen.map { all[$0] }
         self.gates = gates
@@ -93,7 +89,7 @@ struct UsableBackends: Sendable {
 
     /// The position of the `number`-th occurrence of `score` after `position` in its lane.
     ///
-    /// If other loops have changed counters meanwhile, the last occurrence that is left.
+    /// Returns the last remaining occurrence if other event loops have changed the counters.
     private func occurrence(_ number: Int, of score: Float, after position: Int, tried: Tried) -> Int {
         var left = number
         var found = position

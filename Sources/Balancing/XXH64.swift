@@ -10,12 +10,9 @@ package enum XXH64 {
     private static let prime4: UInt64 = 0x85EB_CA77_C2B2_AE63
     private static let prime5: UInt64 = 0x27D4_EB2F_1656_67C5
 
-    /// The hash of `bytes`.
+    /// Hashes bytes of any alignment.
     ///
-    /// - Parameters:
-    ///   - bytes: Any number of bytes, in any alignment.
-    ///   - seed: Another seed gives an independent hash; the default is the one keys of requests are hashed with.
-    /// - Returns: 64 well-mixed bits.
+    /// Each seed gives an independent hash, and request keys use the default.
     package static func hash(_ bytes: UnsafeRawBufferPointer, seed: UInt64 = 0) -> UInt64 {
         var offset = 0
         var hash: UInt64
@@ -44,12 +41,9 @@ package enum XXH64 {
         return avalanche(hash)
     }
 
-    /// The hash of a string's UTF-8 bytes.
+    /// Hashes a string's UTF-8 bytes.
     ///
-    /// - Parameters:
-    ///   - string: Any string, for example a backend's name.
-    ///   - seed: Another seed gives an independent hash.
-    /// - Returns: 64 well-mixed bits.
+    /// Each seed gives an independent hash.
     package static func hash(_ string: String, seed: UInt64 = 0) -> UInt64 {
         var string = string
         return string.withUTF8 { hash(UnsafeRawBufferPointer($0), seed: seed) }

@@ -1,14 +1,14 @@
-/// What a backend is at this moment, as `/v1/pools` and the dashboard show it.
+/// A backend's current state, as shown in `/v1/pools` and the dashboard.
 package enum BackendState: String, Sendable, Equatable, CaseIterable {
-    /// It may take new work.
+    /// The backend accepts new work.
     case up
-    /// Its health check fails, or its host name has no address.
+    /// The health check fails, or the host name does not resolve.
     case down
-    /// The first result of its health check has not come yet: it takes no work.
+    /// The backend gets no traffic until its first health check completes.
     case unchecked
-    /// Requests to it have failed, so it gets no work for a time.
+    /// The backend is temporarily out of service because requests to it failed.
     case ejected
-    /// An operator lets it finish its work and gives it none.
+    /// An operator is draining the backend.
     case draining
 
     /// The state's name in the admin API, which shows an ejected backend as down.
@@ -17,23 +17,16 @@ package enum BackendState: String, Sendable, Equatable, CaseIterable {
     }
 }
 
-/// All that decides whether a backend may take new work.
+/// The inputs that determine a backend's state.
 package struct BackendCondition: Sendable, Equatable {
-    /// What its health check says; nil when none is configured.
+    /// The active health check state, or nil if no check is configured.
     package var check: CheckHistory.State?
-    /// Whether passive health has ejected it.
+    /// Whether passive health checking has ejected the backend.
     package var isEjected: Bool
     package var isDraining: Bool
-    /// Whether it has a host name without an address.
+    /// Whether the backend's host name has no address.
     package var isLost: Bool
 
-    /// A backend's condition.
-    ///
-    /// - Parameters:
-    ///   - check: What its health check says; nil when none is configured.
-    ///   - isEjected: Whether passive health has ejected it.
-    ///   - isDraining: Whether an operator drains it.
-    ///   - isLost: Whether it has a host name without an address.
     package init(
         check: CheckHistory.State? = nil,
         isEjected: Bool = false,
@@ -46,10 +39,12 @@ package struct BackendCondition: Sendable, Equatable {
         self.isLost = isLost
     }
 
-    /// Whether it may take new work: it has no health check or is up, is not ejected, not draining, and has an address.
+    /// Whether the backend can accept new work.
     package var isUsable: Bool { state == .up }
 
-    /// The state to show: an operator's decision comes before the results of checks, and these before ejections.
+    /// The state to report.
+    ///
+    /// Draining takes precedence over check results, and those over ejection.
     package var state: BackendState {
         if isDraining { return .draining }
         if isLost { return .down }

@@ -20,33 +20,27 @@ package struct CheckHistory: Sendable, Equatable {
 
     /// The state that follows from the results so far.
     package private(set) var state: State
-    /// The latest results in a row that contradict the state.
+    /// The number of consecutive results that contradict the state.
     package private(set) var contradictions = 0
-    /// The latest results in a row that agree with the state; 0 while the latest one contradicts it.
+    /// The number of consecutive results that confirm the state, or 0 if the latest contradicts it.
     package private(set) var confirmations = 0
     private let healthyThreshold: Int
-    /// Failures in a row that bring a backend down.
+    /// The number of consecutive failures that mark a backend down.
     package let unhealthyThreshold: Int
 
     /// Whether the latest result was a success; without results, whether the state is up.
     package var hasSucceeded: Bool { (state == .up) == (contradictions == 0) }
 
-    /// A history without results, or one that goes on from a state known from before a reload.
+    /// Creates an empty history, optionally continuing in the state from before a reload.
     ///
-    /// - Parameters:
-    ///   - state: The state at the beginning.
-    ///   - healthyThreshold: Successes in a row that bring a backend up, at least 1.
-    ///   - unhealthyThreshold: Failures in a row that bring it down, at least 1.
+    /// Thresholds are at least 1.
     package init(state: State = .unchecked, healthyThreshold: Int, unhealthyThreshold: Int) {
         self.state = state
         self.healthyThreshold = max(1, healthyThreshold)
         self.unhealthyThreshold = max(1, unhealthyThreshold)
     }
 
-    /// Takes in one result.
-    ///
-    /// - Parameter isSuccess: Whether the check succeeded.
-    /// - Returns: What changed.
+    /// Records a check result and returns the state transition.
     package mutating func record(isSuccess: Bool) -> Transition {
         switch (state, isSuccess) {
         case (.up, true), (.down, false):

@@ -1,14 +1,14 @@
 import Base
 
-/// Decides which members of a cluster check a backend: a few, the same on every node that knows the same members.
+/// Assigns each backend's health checks to a few members, identically on all nodes with the same membership.
 ///
-/// Each member gets a score for each backend, and the highest scores check it (rendezvous hashing: Thaler and Ravishankar,
-/// 1996). So the probes a backend receives do not grow with the cluster, every member does its even part, and a member that
-/// comes or goes changes who checks only where it is itself among the highest scores.
+/// It uses rendezvous hashing (Thaler and Ravishankar, 1996), so the check rate per backend does not grow with the
+/// cluster and the work is spread evenly. A member that joins or leaves affects only the backends for which it scores
+/// highest.
 package struct CheckerAssignment: Sendable, Equatable {
     /// The number of members that check a backend: the smallest with which one wrong member cannot decide alone.
     package static let checkerCount = 3
-    /// The number of checkers and of the members that replace checkers whose results turn out to be wrong.
+    /// The number of checkers plus the standbys that replace checkers whose results prove wrong.
     package static let candidateCount = 8
 
     private struct Candidate: Sendable, Equatable {
@@ -18,22 +18,16 @@ package struct CheckerAssignment: Sendable, Equatable {
 
     private let candidates: [Candidate]
 
-    /// An assignment among these members.
+    /// Creates an assignment among the named live, non-draining members.
     ///
-    /// - Parameter members: Names of the members that can check: living, and not draining. Duplicates count once; the order does
-    ///   not matter.
+    /// Order and duplicates are ignored.
     package init(members: some Sequence<String>) {
         candidates = Set(members).sorted().map { Candidate(name: $0, seed: Mixing.hash($0)) }
     }
 
-    /// Returns the members that check a backend.
+    /// Returns the names of up to `count` members that check the backend with this key, highest score first.
     ///
-    /// Complexity: linear in the number of members; no more than `count` of them are held at a time.
-    ///
-    /// - Parameters:
-    ///   - backend: The backend's key, which is the same on every node.
-    ///   - count: How many are wanted, at least 1.
-    /// - Returns: Names, the highest score first; all members where there are no more.
+    /// Takes O(members) time and O(count) space. `count` must be at least 1.
     package func checkers(of backend: UInt64, count: Int = CheckerAssignment.checkerCount) -> [String] {
         let key = Mixing.mix(backend)
         var best: [(score: UInt64, index: Int)] = []

@@ -1,11 +1,6 @@
 extension ClusterVerdict {
-    /// Sets which members may check the backend, after members came or went, or turned out to have a fault.
-    ///
-    /// - Parameters:
-    ///   - candidates: Names of the members that may check it, in order, by ``CheckerAssignment``; with or without this node.
-    ///   - faulty: Members that seem to have a fault of their own, by ``FaultyMembers``.
-    ///   - now: The time since the same origin.
-    /// - Returns: What changed.
+    /// Sets the ordered ``CheckerAssignment`` candidates, which may include this node, and the ``FaultyMemberDetector``
+    /// exclusions.
     package mutating func assigned(
         to candidates: [String],
         without faulty: Set<String> = [],
@@ -17,13 +12,9 @@ extension ClusterVerdict {
         return settle(now: now)
     }
 
-    /// Takes in a member's opinion, which replaces its former one.
+    /// Replaces a peer's health report, whose ages must be relative to `now`.
     ///
-    /// - Parameters:
-    ///   - member: The member's name; an opinion of this node itself is ignored.
-    ///   - observation: The opinion, with ages as of now, which include the time since it arrived.
-    ///   - now: The time since the same origin.
-    /// - Returns: What changed.
+    /// A report from this node is ignored.
     package mutating func heard(from member: String, _ observation: Observation, now: Duration) -> Change {
         guard member != own else { return .none }
         let earlier = index(of: member).map { records[$0] }
@@ -41,12 +32,9 @@ extension ClusterVerdict {
         return settle(now: now)
     }
 
-    /// Takes in the result of a check by this node; to be called for each one, since it also shows how recent the opinion is.
+    /// Records a local check, which `history` must include.
     ///
-    /// - Parameters:
-    ///   - history: The history of results, including this one.
-    ///   - now: The time since the same origin.
-    /// - Returns: What changed.
+    /// Call it after every check, since it also refreshes the report's age.
     package mutating func checked(_ history: CheckHistory, now: Duration) -> Change {
         guard isChecking, history.state != .unchecked else { return .none }
         let isUp = history.state == .up
@@ -78,17 +66,16 @@ extension ClusterVerdict {
         return settle(now: now)
     }
 
-    /// Notes that requests to the backend have succeeded; to be called before all other events.
+    /// Records that requests to the backend succeeded.
     ///
-    /// - Parameter now: The time since the same origin.
+    /// Call it before all other events.
     package mutating func served(now: Duration) {
         servedAt = now
     }
 
-    /// Notes that requests to the backend have failed, as many in a row as are tolerated.
+    /// Records that consecutive request failures reached the threshold.
     ///
-    /// - Parameter now: The time since the same origin.
-    /// - Returns: What changed; never the verdict.
+    /// This may trigger a check but never changes the state.
     package mutating func failed(now: Duration) -> Change {
         // If this node checks the backend anyway, the next result comes soon.
         guard !isChecking else { return .none }
@@ -96,12 +83,9 @@ extension ClusterVerdict {
         return Change(checks: settleChecks(now: now))
     }
 
-    /// Sets whether all other backends of the pool are down as well.
+    /// Sets whether no backend in the pool is up.
     ///
-    /// - Parameters:
-    ///   - isNeeded: Whether no backend of the pool is up.
-    ///   - now: The time since the same origin.
-    /// - Returns: What changed; never the verdict.
+    /// This may change local checking but never the state.
     package mutating func needed(_ isNeeded: Bool, now: Duration) -> Change {
         guard isNeeded != self.isNeeded else { return .none }
         self.isNeeded = isNeeded
@@ -111,12 +95,7 @@ extension ClusterVerdict {
         return Change(checks: settleChecks(now: now))
     }
 
-    /// Drops the opinion of a member that is dead, has left, or was restarted.
-    ///
-    /// - Parameters:
-    ///   - member: The member's name.
-    ///   - now: The time since the same origin.
-    /// - Returns: What changed.
+    /// Drops the health report of a member that died, left or restarted.
     package mutating func gone(_ member: String, now: Duration) -> Change {
         guard member != own, let index = index(of: member) else { return .none }
         records.remove(at: index)
@@ -124,10 +103,7 @@ extension ClusterVerdict {
         return settle(now: now)
     }
 
-    /// Reacts to the passing of time.
-    ///
-    /// - Parameter now: The time since the same origin.
-    /// - Returns: What changed.
+    /// Expires stale reports and re-evaluates the state.
     package mutating func tick(now: Duration) -> Change {
         settle(now: now)
     }

@@ -1,9 +1,9 @@
-/// The members' opinions, this node's included.
+/// The members' health reports, this node's included.
 extension ClusterVerdict {
-    /// Members whose opinions are kept, at most; several times as many as check one backend.
+    /// The maximum number of stored reports, several times the number of checkers.
     static let recordsMax = 16
 
-    /// A member's latest opinion, with times of this node's clock.
+    /// A member's latest health report, with times of this node's clock.
     struct Record: Sendable, Equatable {
         var member: String
         var finding: HealthRule.Finding
@@ -14,7 +14,7 @@ extension ClusterVerdict {
         var foundUpAt: Duration?
         /// Whether the member is one of the checkers that this node relies on.
         var isChecker = false
-        /// Whether a check by this node has contradicted the opinion.
+        /// Whether a local check has contradicted the report.
         var isRefuted = false
     }
 
@@ -27,20 +27,20 @@ extension ClusterVerdict {
         records.first { $0.member == own }?.finding
     }
 
-    /// The other members' opinions that were not contradicted.
+    /// The other members' health reports that were not contradicted.
     var heard: [Record] {
         records.filter { !$0.isRefuted && $0.member != own }
     }
 
-    /// The records that decide: those of checkers, or all while there is none of a checker.
+    /// The records that count as votes: the checkers' records, or all records if there are none.
     static func votes(_ records: [Record]) -> [Record] {
         let checkers = records.filter(\.isChecker)
         return checkers.isEmpty ? records : checkers
     }
 
-    /// Stores a member's opinion; if there are too many, it replaces the oldest one of a member that is no checker.
+    /// Stores a report, evicting the oldest non-checker's report if full.
     ///
-    /// - Returns: Whether there was room.
+    /// Returns false if none can be evicted.
     mutating func keep(_ record: Record) -> Bool {
         if let index = index(of: record.member) {
             records[index] = record
@@ -63,7 +63,7 @@ extension ClusterVerdict {
         for index in records.indices { records[index].isChecker = checkers.contains(records[index].member) }
     }
 
-    /// Marks the opinions that this node's own checks contradict.
+    /// Marks the health reports that this node's own checks contradict.
     mutating func refute(by finding: HealthRule.Finding) {
         guard finding.isSettled else { return }
         var isChanged = false

@@ -1,10 +1,10 @@
-/// Derives the state, the need for own checks and the time of coming up from the opinions.
+/// Derives the state, the need for local checks and the slow start origin from the health reports.
 extension ClusterVerdict {
-    /// Updates everything that follows from the present opinions.
+    /// Re-evaluates all derived state.
     mutating func settle(now: Duration) -> Change {
         let before = records.count
         records.removeAll { now - $0.checkedAt >= timing.freshFor }
-        // A member whose contradicted opinion has expired can be a checker again.
+        // A member whose contradicted health report has expired can be a checker again.
         if records.count < before { chooseCheckers() }
         let heard = self.heard
         let verdict = settleState(Self.votes(heard), now: now)
@@ -26,7 +26,7 @@ extension ClusterVerdict {
         return next == .up ? .becameUp : .becameDown
     }
 
-    // MARK: Own checks
+    // MARK: Local checks
 
     /// Decides whether this node has to check the backend itself.
     mutating func settleChecks(now: Duration) -> Checks {
@@ -45,11 +45,10 @@ extension ClusterVerdict {
         return isChecking ? .begin : .end
     }
 
-    /// Whether a member's checks make this node's own unnecessary: those of a checker do, and those of a member that comes before
-    /// this node in the order.
+    /// Whether this node can rely on a member's checks: the member is a checker or ranks ahead of this node.
     ///
-    /// If no checker has an opinion, the first member in the order that has one keeps checking, and the others rely on it.
-    /// Otherwise all of them would rely on one another, and none would check.
+    /// If no checker has a report, the highest-ranked member with one keeps checking. Otherwise all members would rely
+    /// on each other and none would check.
     private func mayRelyOn(_ record: Record) -> Bool {
         if record.isChecker { return true }
         func place(_ member: String) -> Int { candidates.firstIndex(of: member) ?? candidates.count }
@@ -66,7 +65,7 @@ extension ClusterVerdict {
         return silentSince.map { isChecking || now - $0 >= timing.patience } ?? false
     }
 
-    // MARK: The start of the ramp
+    // MARK: Slow start origin
 
     private mutating func settleStart(_ heard: [Record]) {
         adoptStart(heard)
@@ -79,17 +78,17 @@ extension ClusterVerdict {
         }
     }
 
-    /// Whether a member saw the backend come up long after this node did: then only that member had lost its connection.
+    /// Whether a member saw the backend come up long after this node did, meaning that only that member had lost
+    /// connectivity.
     private func isOfAnotherTime(_ record: Record) -> Bool {
         guard let start = record.upSince, let cameUpAt else { return false }
         return start > cameUpAt + timing.freshFor
     }
 
-    /// Takes over from the others when the backend came up, if this node found it up before it received their opinions.
+    /// Adopts the peers' `upSince` if this node found the backend up before their reports arrived.
     ///
-    /// Otherwise nodes that join or restart during a slow start would in time be the majority, and would count the backend as
-    /// warmed up. If the others saw it come up later than this node found it up, the opinions differ, and this node's own counts
-    /// as one vote.
+    /// Otherwise nodes that join or restart during a slow start would become the majority and treat the backend as
+    /// warm. If peers saw it come up after this node found it up, the local report counts as a separate vote.
     private mutating func adoptStart(_ heard: [Record]) {
         guard let index = index(of: own), records[index].finding.isUp, records[index].upSince == nil,
             let found = records[index].foundUpAt, let start = Self.start(Self.votes(heard)), start <= found
@@ -97,13 +96,13 @@ extension ClusterVerdict {
         records[index].upSince = start
     }
 
-    /// When the backend came up: the moment from which on more than half of the votes counted it as up.
+    /// The time from which a majority of the votes considered the backend up.
     ///
-    /// Votes of members that did not see it come up are sorted first, so the result is nil when they are the majority.
+    /// Members that did not see it come up sort first, so the result is nil if they are the majority.
     private static func start(_ votes: [Record]) -> Duration? {
         let up = votes.filter(\.finding.isUp)
         let starts = up.compactMap(\.upSince).sorted()
-        // When no majority counts it as up, the last one that does decides.
+        // Without a majority for up, use the latest start among the up votes.
         let place = min(votes.count / 2, up.count - 1) - (up.count - starts.count)
         return starts.indices.contains(place) ? starts[place] : nil
     }

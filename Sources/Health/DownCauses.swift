@@ -1,13 +1,13 @@
 import Base
 
-/// Why a backend is down, and since when; for reports.
+/// Why and since when a backend is down, for status reports.
 ///
-/// There may be several causes at a time. A host name without an address is reported before what checks found, and that before an
+/// If there are several causes, an unresolved host name takes precedence over a failed check, and that over an
 /// ejection.
 package struct DownCauses: Sendable, Equatable {
     package struct Cause: Sendable, Equatable {
         package var text: String
-        /// When the backend went down, as a time since the same origin as all times here.
+        /// The monotonic time at which the backend went down.
         package var since: Duration
 
         package init(text: String, since: Duration) {
@@ -16,14 +16,13 @@ package struct DownCauses: Sendable, Equatable {
         }
     }
 
-    /// The most characters of a cause, which may contain text from backends.
+    /// The maximum length of a message, which may contain text from the backend.
     private static let lengthMax = 200
 
     @Boxed private var host: Cause?
     @Boxed private var check: Cause?
     @Boxed private var ejection: Cause?
 
-    /// A backend that is not down.
     package init() {}
 
     /// The cause to report; nil for a backend that is not down.
@@ -44,7 +43,7 @@ package struct DownCauses: Sendable, Equatable {
         check = check.map { Cause(text: text, since: $0.since) }
     }
 
-    /// The backend is not down by its checks, or not any more.
+    /// Clears the health check cause.
     package mutating func cameUp() { check = nil }
 
     /// The backend was ejected because requests to it failed.
@@ -52,6 +51,5 @@ package struct DownCauses: Sendable, Equatable {
         ejection = Cause(text: text, since: now)
     }
 
-    /// The backend's ejection is over.
     package mutating func returned() { ejection = nil }
 }

@@ -7,8 +7,9 @@ package final class FailureStreak: Sendable {
     /// A flag bit above any count: set from ``takeSuccess()`` until the next success.
     private static let awaited = 1 << 48
     private let failures = Atomic<Int>(awaited)
-    /// When failures were last counted that the request itself may have caused, by request, since the last success; at most a
-    /// threshold of them.
+    /// When a request-specific failure was last counted, by request key.
+    ///
+    /// Holds at most `threshold` entries since the last success.
     private let requests = Mutex<[UInt64: Duration]>([:])
 
     package init() {}
@@ -27,28 +28,18 @@ package final class FailureStreak: Sendable {
         if failures.load(ordering: .relaxed) != 0 { failures.store(0, ordering: .relaxed) }
     }
 
-    /// An exchange failed.
+    /// Records a failure and returns whether the streak is a multiple of `threshold`.
     ///
-    /// Even if several event loops record failures at the same time, exactly one of every `threshold` calls in a row returns
-    /// true. So a backend that could not be ejected the first time is reported again if it keeps failing.
-    ///
-    /// - Parameter threshold: Failures in a row that matter, at least 1.
-    /// - Returns: Whether this failure completes `threshold` of them, or a multiple.
+    /// Exactly one in every `threshold` consecutive calls returns true, even across event loops. A backend that could
+    /// not be ejected the first time is thus reported again if it keeps failing.
     package func recordFailure(threshold: Int) -> Bool {
         failures.wrappingAdd(1, ordering: .relaxed).newValue % Self.awaited % max(1, threshold) == 0
     }
 
-    /// An exchange failed in a way that the request itself may have caused: further failures of the same request do not count for
-    /// a while.
+    /// Records a failure that the request itself may have caused, ignoring repeats of that request within `window`.
     ///
-    /// So a client that requests a broken page again and again cannot get a backend ejected by itself.
-    ///
-    /// - Parameters:
-    ///   - request: Identifies the request by its client and path.
-    ///   - window: How long other failures of the same client and path do not count.
-    ///   - threshold: Failures in a row that matter, at least 1.
-    ///   - now: The time since an arbitrary origin; never goes back.
-    /// - Returns: As ``recordFailure(threshold:)``.
+    /// This keeps one client that reloads a broken page from getting a backend ejected. `request` identifies the client
+    /// and path, and `now` is monotonic. The result is that of ``recordFailure(threshold:)``.
     package func recordFailure(of request: UInt64, window: Duration, threshold: Int, now: Duration) -> Bool {
         let isCounted = requests.withLock { requests in
             // Each entry was counted as a failure in a row. So a list of `threshold` entries has been reported already, or a

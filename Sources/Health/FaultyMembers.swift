@@ -1,9 +1,11 @@
-/// Finds members that seem to have a fault of their own: most backends that are up for this node are down for them.
+/// Detects members that report most backends down which this node sees as up.
 ///
-/// Examples are a new host without a route to the backends, and a configuration with a wrong port for checks. Backends that are
-/// down for this node too do not count against a member, so in a general outage no member counts as faulty.
+/// Typical causes are a new host without a route to the backends, or a wrong health check port. Backends that are also
+/// down for this node are ignored, so a general outage marks no member as faulty.
 package struct FaultyMembers: Sendable {
-    /// The fewest backends that must be down for a member: a single one does not show a fault of the member.
+    /// The minimum number of backends that a member must report down.
+    ///
+    /// One alone does not implicate the member.
     private static let leastDown = 2
 
     private struct Count {
@@ -15,7 +17,7 @@ package struct FaultyMembers: Sendable {
 
     package init() {}
 
-    /// Counts the members' opinions on one backend.
+    /// Counts the members' health reports on one backend.
     package mutating func count(_ verdict: ClusterVerdict) {
         guard verdict.state == .up else { return }
         for record in verdict.records where record.member != verdict.own {
@@ -27,7 +29,7 @@ package struct FaultyMembers: Sendable {
         }
     }
 
-    /// The names of the members that seem to have a fault.
+    /// The names of the members that appear to be faulty.
     package var names: Set<String> {
         Set(counts.filter { $0.value.down >= Self.leastDown && $0.value.down > $0.value.up }.keys)
     }

@@ -4,22 +4,21 @@
 /// events repeat, so that late events of a check that is over change nothing.
 package struct HealthCheckStateMachine: Sendable {
     package enum Kind: Sendable, Equatable {
-        /// A connection that opens is a success.
+        /// Succeeds if a connection opens.
         case tcp
-        /// A request is sent; an answer with a status in one of the ranges is a success.
+        /// Succeeds if the response status is in one of the ranges.
         case http(expectedStatuses: [ClosedRange<Int>])
-        /// Something is sent; the runner decides whether the answer is the expected one.
+        /// Sends a payload and lets the runner validate the response.
         case exchange
     }
 
     package enum Failure: Sendable, Equatable {
         /// No connection could be opened.
         case connect
-        /// The check's time was up.
         case timeout
-        /// The answer's status is none of the expected ones.
+        /// The response's status is none of the expected ones.
         case status(Int)
-        /// The connection broke, or the answer was invalid.
+        /// The connection broke, or the response was invalid.
         case invalidAnswer
     }
 
@@ -40,11 +39,11 @@ package struct HealthCheckStateMachine: Sendable {
 
     /// The outcome of one check.
     package struct Conclusion: Sendable, Equatable {
-        /// The check that is over.
+        /// The ID of the finished check.
         package var check: UInt64
-        /// Why it failed; nil when it succeeded.
+        /// The failure, or nil if the check passed.
         package var failure: Failure?
-        /// What it changed about the backend.
+        /// The resulting change in the backend's state.
         package var transition: CheckHistory.Transition
         /// The time until the next check is due.
         package var nextAfter: Duration
@@ -53,7 +52,7 @@ package struct HealthCheckStateMachine: Sendable {
     private enum State: Sendable, Equatable {
         /// Waits for the next check to be due. Can become connecting or stopped.
         case idle
-        /// A connection is being opened. Can become awaiting an answer, idle or stopped.
+        /// A connection is being opened. Can become awaiting a response, idle or stopped.
         case connecting
         /// The request was sent. Can become connecting, idle or stopped.
         case awaitingAnswer
@@ -61,7 +60,7 @@ package struct HealthCheckStateMachine: Sendable {
         case stopped
     }
 
-    /// What the results so far say.
+    /// The health state derived from the results so far.
     package private(set) var history: CheckHistory
     private let kind: Kind
     private let schedule: CheckSchedule
@@ -69,13 +68,9 @@ package struct HealthCheckStateMachine: Sendable {
     private var state = State.idle
     private var check: UInt64 = 0
 
-    /// A check that has not begun; ``start(using:)`` comes first.
+    /// Creates an idle machine, on which ``start(using:)`` must be called first.
     ///
-    /// - Parameters:
-    ///   - kind: What is asked of the backend.
-    ///   - schedule: The times of the checks.
-    ///   - timeout: The longest a check may take, connecting included.
-    ///   - history: The thresholds and the state; has results if the backend was checked before a reload.
+    /// `timeout` includes the connect. `history` has results if the backend was checked before a reload.
     package init(kind: Kind, schedule: CheckSchedule, timeout: Duration, history: CheckHistory) {
         self.kind = kind
         self.schedule = schedule
@@ -83,17 +78,12 @@ package struct HealthCheckStateMachine: Sendable {
         self.history = history
     }
 
-    /// Begins: the first check is due at a random moment soon.
-    ///
-    /// - Parameter random: The source of jitter.
-    /// - Returns: What to do.
+    /// Schedules the first check after a short random delay.
     package mutating func start(using random: inout some RandomNumberGenerator) -> Action {
         state == .idle ? .schedule(after: schedule.firstDelay(using: &random)) : .none
     }
 
-    /// The next check is due.
-    ///
-    /// - Returns: What to do.
+    /// Starts the check that is due.
     package mutating func tick() -> Action {
         guard state == .idle else { return .none }
         state = .connecting
@@ -101,21 +91,15 @@ package struct HealthCheckStateMachine: Sendable {
         return .connect(check: check, timeout: timeout)
     }
 
-    /// The next check shall come soon, since others have the backend down and this node's own threshold is not reached.
+    /// The fast recheck delay for when peers report the backend down but the local threshold is not reached.
     ///
-    /// - Parameter random: The source of jitter.
-    /// - Returns: The longest time until the next check; nil while one is under way, or after the end.
+    /// Nil unless idle.
     package func soonDelay(using random: inout some RandomNumberGenerator) -> Duration? {
         guard state == .idle else { return nil }
         return schedule.soonDelay(threshold: history.unhealthyThreshold, using: &random)
     }
 
-    /// The connection of a check is open.
-    ///
-    /// - Parameters:
-    ///   - check: The check the connection was opened for.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Handles an established connection.
     package mutating func connected(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard state == .connecting, check == self.check else { return .none }
         switch kind {
@@ -127,20 +111,12 @@ package struct HealthCheckStateMachine: Sendable {
         }
     }
 
-    /// The request could not be delivered, and another address of the backend is tried: the check waits for a connection again.
-    ///
-    /// - Parameter check: The check that goes on.
+    /// Returns to connecting, because the request could not be delivered and another backend address is being tried.
     package mutating func beganAnew(check: UInt64) {
         if state == .awaitingAnswer, check == self.check { state = .connecting }
     }
 
-    /// The head of the final response to a check has arrived.
-    ///
-    /// - Parameters:
-    ///   - check: The check it answers.
-    ///   - status: Its status code.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Handles the final response head of an HTTP check.
     package mutating func answered(
         check: UInt64,
         status: Int,
@@ -151,13 +127,7 @@ package struct HealthCheckStateMachine: Sendable {
         return conclude(isExpected ? nil : .status(status), using: &random)
     }
 
-    /// The answer to a check of kind ``Kind/exchange`` has arrived.
-    ///
-    /// - Parameters:
-    ///   - check: The check it answers.
-    ///   - isExpected: Whether it is the answer of a healthy backend.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Handles the response to a ``Kind/exchange`` check.
     package mutating func answered(
         check: UInt64,
         isExpected: Bool,
@@ -167,12 +137,7 @@ package struct HealthCheckStateMachine: Sendable {
         return conclude(isExpected ? nil : .invalidAnswer, using: &random)
     }
 
-    /// The connection of a check could not be opened, broke, or brought something invalid.
-    ///
-    /// - Parameters:
-    ///   - check: The check it was for.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Handles a failed connect, a broken connection or an invalid response.
     package mutating func failed(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard check == self.check else { return .none }
         switch state {
@@ -182,32 +147,20 @@ package struct HealthCheckStateMachine: Sendable {
         }
     }
 
-    /// The check could not be made for reasons that are not the backend's, so it has no result, and the next one is scheduled.
-    ///
-    /// - Parameters:
-    ///   - check: The check.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Schedules the next check without recording a result, after a failure that was not the backend's.
     package mutating func unmade(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard state == .connecting, check == self.check else { return .none }
         state = .idle
         return .schedule(after: schedule.nextDelay(using: &random))
     }
 
-    /// The timeout of a check has expired.
-    ///
-    /// - Parameters:
-    ///   - check: The check whose timer ran out.
-    ///   - random: The random source of jitter.
-    /// - Returns: What to do.
+    /// Handles a check's timeout.
     package mutating func timedOut(check: UInt64, using random: inout some RandomNumberGenerator) -> Action {
         guard check == self.check, state == .connecting || state == .awaitingAnswer else { return .none }
         return conclude(.timeout, using: &random)
     }
 
-    /// The backend is no longer to be checked.
-    ///
-    /// - Returns: What to do.
+    /// Stops checking the backend.
     package mutating func stop() -> Action {
         let wasChecking = state == .connecting || state == .awaitingAnswer
         state = .stopped

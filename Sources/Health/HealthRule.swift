@@ -1,8 +1,8 @@
-/// The rule by which a node decides about a backend, from its own checks and from what other members of the cluster found.
+/// Determines a backend's state from local checks and peers' results.
 ///
-/// *A state changes only when this node's own latest check agrees with the change.* Then either its own thresholds decide, or
-/// those of most other members that check the backend: their findings save this node the repeated checks, but never the check
-/// itself. The reasons are in `docs/development/health-verdict.md`.
+/// *The state changes only if the latest local check agrees with the change.* Then either the local thresholds or those
+/// of a majority of checkers decide. Peers' results can replace the repeated checks, but never the first one. See
+/// `docs/development/health-verdict.md`.
 package enum HealthRule {
     /// The result of a member's checks of the backend.
     package struct Finding: Sendable, Equatable {
@@ -20,16 +20,11 @@ package enum HealthRule {
         package var isSettled: Bool { isUp == hasSucceeded }
     }
 
-    /// Returns the state that the node uses from now on.
+    /// Returns the backend's new state, which is never down without a failed local check.
     ///
-    /// - Parameters:
-    ///   - before: The state so far.
-    ///   - own: The result of this node's own checks; nil while it makes none.
-    ///   - hasServed: Whether the backend has just served requests of this node: then the others' findings cannot take it out of
-    ///     use.
-    ///   - others: The findings of the other members that check the backend.
-    ///   - checkerCount: The number of members that check it, including this node if it is one of them.
-    /// - Returns: The state; it is never down without a failed check of this node's own.
+    /// The local result is nil while this node is not checking. If `hasServed` is set, the backend has just served
+    /// local requests and peers' results cannot take it out of service. `checkerCount` includes this node if it is a
+    /// checker.
     package static func state(
         before: CheckHistory.State,
         own: Finding?,
@@ -49,15 +44,10 @@ package enum HealthRule {
         return own.isUp ? .up : .down
     }
 
-    /// Whether the others' findings are a reason to check the backend at once.
+    /// Whether the peers' results call for an immediate local check.
     ///
-    /// While the backend is up, a single failed check is no reason: the latest checks of a majority must have failed. While it is
-    /// down, any success is one.
-    ///
-    /// - Parameters:
-    ///   - state: The state that this node uses.
-    ///   - others: The others' findings.
-    /// - Returns: Whether to check; false before there is a state, since then the first check is in progress.
+    /// For an up backend, a majority's latest checks must have failed. For a down backend, any success suffices. An
+    /// unchecked backend already has its first check in progress.
     package static func isInDoubt(_ state: CheckHistory.State, others: some Collection<Finding>) -> Bool {
         switch state {
         case .up: others.count { !$0.hasSucceeded } * 2 > others.count

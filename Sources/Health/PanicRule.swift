@@ -7,18 +7,16 @@ package struct PanicRule: Sendable, Equatable {
     /// The percentage of the pool that may be down before all of it is used, 0 to 100; nil for off.
     package var threshold: Int?
 
-    /// A rule; nil for off.
     package init(threshold: Int? = nil) {
         self.threshold = threshold
     }
 
-    /// Whether more of the pool is down than the threshold allows.
+    /// Whether the share of down backends exceeds the threshold.
     ///
-    /// Backends that an operator drains do not count as part of the pool here. A backend that was not checked yet does not count
-    /// as down: before the first results there is no health that could be ignored.
+    /// Always false if the threshold is nil or 100.
     ///
-    /// - Parameter states: The state of each backend.
-    /// - Returns: False when the rule is off; with a threshold of 100 always.
+    /// Draining backends are excluded from the total. Unchecked ones do not count as down, since they have no result to
+    /// ignore.
     package func applies(to states: [BackendState]) -> Bool {
         guard let threshold else { return false }
         let total = states.count { $0 != .draining }
@@ -26,10 +24,7 @@ package struct PanicRule: Sendable, Equatable {
         return down * 100 > min(100, max(0, threshold)) * total
     }
 
-    /// Which backends may take new work: those that are up, or in panic all that are not draining.
-    ///
-    /// - Parameter states: The state of each backend.
-    /// - Returns: For each backend, in the same order, whether it may.
+    /// Whether each backend is usable: if it is up or, in panic mode, if it is not draining.
     package func usable(_ states: [BackendState]) -> [Bool] {
         let isPanic = applies(to: states)
         return states.map { $0 == .up || (isPanic && $0 != .draining) }

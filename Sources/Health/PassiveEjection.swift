@@ -1,8 +1,8 @@
-/// The ejections of one backend by passive health checks: while requests to it fail, it is out of use for a growing time.
+/// One backend's passive health check state, which ejects it for increasing periods while requests fail.
 ///
-/// The model is Envoy's outlier detection with consecutive failures: the n-th ejection lasts n times the base, and n
-/// falls by one for each base interval that passes without an ejection. Only a part of the pool may be ejected at a time:
-/// when all backends fail, the cause is probably elsewhere, and a few backends cannot do all the work.
+/// As in Envoy's outlier detection, the n-th ejection lasts n times the base, and n drops by one for each base interval
+/// without an ejection. Only part of the pool may be ejected at once: if all backends fail, the cause is probably
+/// elsewhere, and a few cannot carry the load.
 package struct PassiveEjection: Sendable, Equatable {
     /// The limits on the duration and the number of ejections in a pool.
     package struct Limits: Sendable, Equatable {
@@ -10,7 +10,7 @@ package struct PassiveEjection: Sendable, Equatable {
         package var base: Duration
         /// The longest ejection, at least `base`.
         package var longest: Duration
-        /// The part of the pool's backends that may be ejected at a time, 0 to 100.
+        /// The maximum percentage of the pool that may be ejected at once.
         package var percentMax: Int
 
         package init(base: Duration, longest: Duration, percentMax: Int) {
@@ -19,29 +19,33 @@ package struct PassiveEjection: Sendable, Equatable {
             self.percentMax = percentMax
         }
 
-        /// How many backends of a pool may be out of use at a time: the configured part, but at least one, unless that part is 0 or
-        /// there is only one backend.
+        /// The maximum number of ejected backends: `percentMax` of the pool but at least one, or none if it is 0 or the
+        /// pool has one backend.
         package func most(of count: Int) -> Int {
             guard percentMax > 0, count > 1 else { return 0 }
             return max(1, count * min(100, percentMax) / 100)
         }
     }
 
-    /// What the failures were of a backend that is ejected.
+    /// The type of failure that caused an ejection.
     package enum Cause: Sendable, Equatable {
-        /// Connections were refused or broke, as while it restarts: a check shows that it is back.
+        /// Connections were refused or broke, as during a restart.
+        ///
+        /// A passing health check proves recovery.
         case connections
-        /// Something else, such as a status or a timeout: checks that succeed show nothing about that.
+        /// Other failures, such as an error status or a timeout.
+        ///
+        /// A passing health check proves nothing.
         case answers
     }
 
-    /// What happens to a backend that reached the threshold of failures.
+    /// The result of reaching the failure threshold.
     package enum Outcome: Sendable, Equatable {
-        /// It is out of use until this time.
+        /// The backend is ejected until this time.
         case ejected(until: Duration)
-        /// It was ejected before: the failed exchange had begun earlier.
+        /// The backend is already ejected, and the failed exchange began before that.
         case alreadyEjected
-        /// It stays in use, because no more of the pool may be ejected.
+        /// The backend stays in service because the pool's ejection limit is reached.
         case limitReached
     }
 
@@ -49,27 +53,26 @@ package struct PassiveEjection: Sendable, Equatable {
     package private(set) var until: Duration?
     /// The number of ejections that determines the length of the next one.
     private var ejections = 0
-    /// The time from which on intervals without an ejection count.
+    /// The start of the current period without ejections.
     private var quietSince = Duration.zero
     /// Whether a successful check ends the present ejection.
     private var endsWithCheck = false
     /// When a check last ended an ejection.
     private var checkedBackAt: Duration?
 
-    /// A backend that was never ejected.
     package init() {}
 
     package var isActive: Bool { until != nil }
 
-    /// Reacts to the backend having failed as often in a row as is tolerated.
+    /// Handles the backend reaching its consecutive failure threshold.
     ///
     /// - Parameters:
-    ///   - limits: Those of its pool.
-    ///   - isAllowed: Whether fewer backends of the pool are ejected than ``Limits/most(of:)``.
-    ///   - cause: What the failures were.
-    ///   - servedAt: When a request was last known to have succeeded; nil for never.
-    ///   - now: The time since an arbitrary origin; never goes back.
-    /// - Returns: What happens to it.
+    ///   - limits: The pool's limits.
+    ///   - isAllowed: Whether fewer than ``Limits/maxEjected(of:)`` backends are ejected.
+    ///   - cause: The type of the failures.
+    ///   - servedAt: When a request last succeeded, if ever.
+    ///   - now: The monotonic time.
+    /// - Returns: Whether the backend was ejected.
     package mutating func failuresReached(
         _ limits: Limits,
         isAllowed: Bool,
@@ -81,10 +84,10 @@ package struct PassiveEjection: Sendable, Equatable {
         guard isAllowed else { return .limitReached }
         ejections = max(0, ejections - quietIntervals(of: limits.base, now: now)) + 1
         let lasting = min(limits.base * ejections, limits.longest)
-        // At the longest duration the number is not raised further, since that would only delay its fall.
+        // Cap the count at the maximum duration, since a higher one would only take longer to decay.
         if lasting == limits.longest { ejections = Int((limits.longest / limits.base).rounded(.up)) }
         until = now + lasting
-        // Where nothing succeeded since a check ended an ejection, checks do not see what is wrong.
+        // If no request has succeeded since a check ended an ejection, the checks are missing the problem.
         let isCheckRight = checkedBackAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
         endsWithCheck = cause == .connections && isCheckRight
         return .ejected(until: now + lasting)
@@ -97,7 +100,7 @@ package struct PassiveEjection: Sendable, Equatable {
         return end(now: now)
     }
 
-    /// Ends the ejection if its time is over; returns whether it was.
+    /// Ends an expired ejection and returns whether it did.
     package mutating func tick(now: Duration) -> Bool {
         guard let until, until <= now else { return false }
         return end(now: until)

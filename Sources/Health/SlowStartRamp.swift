@@ -14,30 +14,21 @@ package struct SlowStartRamp: Sendable, Equatable {
     /// How long the ramp takes, above 0.
     package var window: Duration
 
-    /// A ramp.
-    ///
-    /// - Parameter window: How long it takes, above 0.
     package init(window: Duration) {
         self.window = window
     }
 
-    /// The share of its weight that a backend gets.
+    /// The backend's weight multiplier, from ``smallest`` to 1.
     ///
-    /// - Parameters:
-    ///   - upSince: When it came up; nil when nobody saw it come up: then it counts as warmed up.
-    ///   - now: A time of the same clock; one before `upSince` counts as the same moment.
-    /// - Returns: ``smallest`` to 1.
+    /// A nil `upSince` counts as warmed up, and one in the future counts as `now`.
     package func factor(upSince: Duration?, now: Duration) -> Double {
         guard let upSince, window > .zero else { return 1 }
         return min(1, max(Self.smallest, (now - upSince) / window))
     }
 
-    /// When the share should be computed again.
+    /// When the multiplier should next be recomputed, no later than the end of the ramp.
     ///
-    /// - Parameters:
-    ///   - upSince: When the backend came up; nil when nobody saw it come up.
-    ///   - now: A time of the same clock.
-    /// - Returns: A time after `now`, at the end of the ramp at the latest; nil when the ramp is over.
+    /// Nil once the ramp is over.
     package func nextStep(upSince: Duration?, now: Duration) -> Duration? {
         guard let upSince, window > .zero else { return nil }
         // A time that is not before `now` can come from another node's clock; it must not keep the ramp from ending.

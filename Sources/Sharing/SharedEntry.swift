@@ -1,10 +1,12 @@
 package import Statistics
 
-/// What an entry of a ``SharedTable`` is about.
+/// The key of an entry in a ``SharedTable``.
 package struct SharedKey: Hashable, Sendable {
     package var high: UInt64
     package var low: UInt64
-    /// What the two numbers mean; each table has its own kinds.
+    /// How `high` and `low` are interpreted.
+    ///
+    /// Each table defines its own kinds.
     package var kind: UInt8
 
     package init(high: UInt64, low: UInt64, kind: UInt8) { (self.high, self.low, self.kind) = (high, low, kind) }
@@ -16,30 +18,36 @@ package struct SharedKey: Hashable, Sendable {
     }
 }
 
-/// A fact that all members of a cluster know for a while; times are milliseconds since 1970.
+/// An expiring value replicated to all cluster members.
+///
+/// Times are milliseconds since 1970.
 package struct SharedEntry: Sendable, Equatable {
-    /// When it was made; of two entries with one key the later one counts.
+    /// The write time.
+    ///
+    /// For a given key, the later entry wins.
     package var time: UInt64
-    /// Until when it holds.
+    /// When the entry stops being valid.
     package var end: UInt64
-    /// When it is forgotten.
+    /// When the entry is deleted.
     package var expiry: UInt64
     /// A value that can be read without parsing the content.
     package var number: UInt32 = 0
-    /// Whether a full table drops all others before it.
+    /// Whether a full table evicts all other entries first.
     package var isPrecious = false
     package var content: [UInt8] = []
 
     package init(time: UInt64, end: UInt64, expiry: UInt64) { (self.time, self.end, self.expiry) = (time, end, expiry) }
 
-    /// Whether it takes the place of another one; all members decide alike.
+    /// Whether this entry wins over another.
+    ///
+    /// The order is the same on all members.
     func replaces(_ other: Self) -> Bool {
         let (own, others) = ((time, end, expiry, number), (other.time, other.end, other.expiry, other.number))
         return own == others ? other.content.lexicographicallyPrecedes(content) : own > others
     }
 }
 
-/// An entry with its key, as members send it and files have it.
+/// An entry with its key, as sent to members and stored in files.
 package struct KeyedEntry: Packable, Sendable, Equatable {
     package var key = SharedKey(high: 0, low: 0, kind: 0)
     package var entry = SharedEntry(time: 0, end: 0, expiry: 0)
@@ -61,7 +69,7 @@ package struct KeyedEntry: Packable, Sendable, Equatable {
 
 /// How far a member has read another member's table.
 package struct SharedCursor: Packable, Sendable, Equatable {
-    /// Tells the table from that of an earlier process.
+    /// Distinguishes the table from that of an earlier process.
     var life: UInt64 = 0
     /// The number of the last change that was read.
     var change: UInt64 = 0
@@ -74,7 +82,7 @@ package struct SharedCursor: Packable, Sendable, Equatable {
     }
 }
 
-/// Some records of a table.
+/// A batch of a table's records.
 package struct SharedPage: Packable, Sendable, Equatable {
     package var records: [KeyedEntry]
     /// Where the next page begins.

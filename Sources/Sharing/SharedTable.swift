@@ -2,10 +2,11 @@ import Base
 import Statistics
 import Synchronization
 
-/// Entries that any member of a cluster may change and all come to have, in bounded memory; for all threads.
+/// A thread-safe, memory-bounded table that any cluster member can write and that converges on all members.
 ///
-/// A member sends its own changes to all others. What that misses is found by reading another member's changes in their order,
-/// with a ``SharedCursor``. An entry is taken back by a later one that has ended, which has to be kept as long as the first.
+/// A member pushes its changes to all others. Missed changes are pulled in order from a peer with a
+/// ``SharedTableCursor``. An entry is deleted by a later, already ended one (a tombstone), which must be retained as
+/// long as the original.
 package final class SharedTable: Sendable {
     private struct Slot {
         var entry: SharedEntry
@@ -15,17 +16,19 @@ package final class SharedTable: Sendable {
     private struct Contents {
         var slots: [SharedKey: Slot] = [:]
         var bytes = 0
-        /// The content that was stored last: thousands of entries have the same, and share its memory.
+        /// The most recently stored content.
+        ///
+        /// Thousands of entries have equal content and share this storage.
         var last: [UInt8] = []
     }
 
-    /// A part of the entries with a lock of its own, so that no event loop waits long.
+    /// A separately locked subset of the entries, so that no event loop waits long.
     private final class Shard: Sendable {
         let contents = Mutex(Contents())
     }
 
     private static let shardCount = 32
-    /// Bytes of a page, about; members answer on the event loop of gossip.
+    /// The approximate page size in bytes, bounded because members respond on the gossip event loop.
     private static let pageSize = 512 << 10
     private static let recordSize = 48
 
@@ -34,21 +37,23 @@ package final class SharedTable: Sendable {
     private let life: UInt64
     private let changeCount = Atomic<UInt64>(0)
     private let untold = Mutex<[KeyedEntry]>([])
-    /// Gets an element when there are own changes to send.
+    /// Yields when there are local changes to send.
     package let news: AsyncStream<Void>
     private let announcer: AsyncStream<Void>.Continuation
 
-    /// An empty table for so many entries with so many bytes of content; `seed`: A random number that is not 0.
+    /// Creates a table limited to `entries` entries and `bytes` of content.
+    ///
+    /// `seed` is a nonzero random number.
     package init(entries: Int, bytes: Int, seed: UInt64) {
         limits = (max(1, entries / Self.shardCount), bytes / Self.shardCount)
         life = seed
         (news, announcer) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
-    /// How often an entry was stored; 0 for a table that never had one.
+    /// The total number of writes, or 0 if the table has always been empty.
     package var changes: UInt64 { changeCount.load(ordering: .relaxed) }
 
-    /// The entry of a key, also one that has ended.
+    /// The entry for a key, even if it has ended.
     package subscript(key: SharedKey) -> SharedEntry? {
         changes == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.entry }
     }
@@ -59,7 +64,9 @@ package final class SharedTable: Sendable {
 
     // MARK: Changes
 
-    /// Makes an entry of the present one, unless the closure returns nil; it replaces that whatever the clocks say.
+    /// Replaces a key's entry with the closure's result, unless that is nil.
+    ///
+    /// The new entry wins regardless of clock skew.
     @discardableResult
     package func change(_ key: SharedKey, _ make: (SharedEntry?) -> SharedEntry?) -> SharedEntry? {
         let made = shard(of: key).contents.withLock { contents -> SharedEntry? in
@@ -70,16 +77,16 @@ package final class SharedTable: Sendable {
             return entry
         }
         guard let made else { return nil }
-        // What is left out here reaches the members by their cursors.
+        // Members pull any change dropped here through their cursors.
         untold.withLock { if $0.count < 8_192 { $0.append(KeyedEntry(key, made)) } }
         announce()
         return made
     }
 
-    /// Wakes whoever waits for ``news``.
+    /// Wakes the consumer of ``updates``.
     package func announce() { announcer.yield() }
 
-    /// Takes in what another member or a file has.
+    /// Merges records from another member or from a file.
     package func merge(_ records: [KeyedEntry], now: UInt64) {
         for record in records where record.entry.expiry > now {
             shard(of: record.key).contents.withLock { contents in
@@ -100,7 +107,7 @@ package final class SharedTable: Sendable {
             entry.content.count - (contents.slots.updateValue(slot, forKey: key)?.entry.content.count ?? 0)
     }
 
-    /// Drops the eighth of the entries that ends first.
+    /// Evicts the eighth of the entries that end soonest.
     private static func makeRoom(in contents: inout Contents) {
         let all = contents.slots.map {
             (key: $0.key, rank: $0.value.entry.end >> 1 | ($0.value.entry.isPrecious ? 1 << 63 : 0))
@@ -110,7 +117,7 @@ package final class SharedTable: Sendable {
         }
     }
 
-    /// Forgets the entries that have expired.
+    /// Deletes expired entries.
     package func sweep(now: UInt64) {
         for shard in shards {
             shard.contents.withLock { contents in
@@ -122,9 +129,9 @@ package final class SharedTable: Sendable {
         }
     }
 
-    // MARK: Reading all
+    // MARK: Bulk reads
 
-    /// Own changes that were not returned before, up to a page of them.
+    /// Removes and returns up to one page of unsent local changes.
     package func takeUntold() -> [KeyedEntry] {
         untold.withLock { untold in
             let taken = Array(untold.prefix(Self.count(fitting: untold.lazy.map(\.entry.content.count))))
@@ -134,7 +141,7 @@ package final class SharedTable: Sendable {
         }
     }
 
-    /// How many records fit a page, by the sizes of their contents; one at least.
+    /// The number of records with these content sizes that fit in a page, at least one.
     private static func count(fitting sizes: some Sequence<Int>) -> Int {
         var (count, size) = (0, 0)
         for next in sizes {
@@ -164,7 +171,7 @@ package final class SharedTable: Sendable {
         return page
     }
 
-    /// Calls a closure with all records, a part at a time; no lock is held meanwhile.
+    /// Passes all records to `body` in batches, without holding a lock.
     package func withParts(_ body: ([KeyedEntry]) -> Void) {
         for shard in shards where changes > 0 {
             body(shard.contents.withLock { $0.slots.map { KeyedEntry($0.key, $0.value.entry) } })
@@ -172,7 +179,7 @@ package final class SharedTable: Sendable {
     }
 }
 
-/// The table as a file: a first line, then pages, each behind its length in four bytes.
+/// The file format: a header line, then pages with a four-byte length prefix each.
 extension SharedTable {
     private static let firstLine = Array("apus entries 1\n".utf8)
 
@@ -186,7 +193,9 @@ extension SharedTable {
         return bytes
     }
 
-    /// Takes in the entries of a file; false for one of another format or with damage, of which the whole pages count.
+    /// Merges a file's entries.
+    ///
+    /// Returns false for an unknown format or a corrupt file, whose leading intact pages are still merged.
     package func read(file bytes: [UInt8], now: UInt64) -> Bool {
         guard bytes.starts(with: Self.firstLine) else { return false }
         var rest = bytes.dropFirst(Self.firstLine.count)

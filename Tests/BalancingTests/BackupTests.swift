@@ -2,10 +2,10 @@ import Balancing
 import Base
 import Testing
 
-/// Backends that stand back until no other of their pool can take a request.
+/// Backends that are used only when no other backend in the pool is available.
 @Suite("Backups")
 struct BackupTests {
-    /// A table of backends with these numbers, all of them up but those that are named.
+    /// A table whose backends have these backup tiers and are up unless listed in `down`.
     private func table(_ algorithm: BalancingAlgorithm, backups: [Int], down: Set<Int> = []) -> PickTable {
         let backends = backups.enumerated().map { index, number in
             var backend = backend("backend-\(index)", isUsable: !down.contains(index), maxConnections: 1_000)
@@ -16,7 +16,7 @@ struct BackupTests {
         return PickTable(algorithm: algorithm, backends: tiers.inUse, spares: tiers.spares)
     }
 
-    /// Who gets requests of many keys that were at some backends already.
+    /// The backends picked across many keys, excluding those already tried.
     private func picked(_ table: PickTable, tried: [Int] = []) -> Set<Int> {
         var random = FastGenerator(seed: 1)
         var set = Tried()
@@ -32,7 +32,7 @@ struct BackupTests {
         )
     }
 
-    @Test("only the first of them that are up take work", arguments: BalancingAlgorithm.allCases)
+    @Test("only the lowest tier that is up gets traffic", arguments: BalancingAlgorithm.allCases)
     func order(algorithm: BalancingAlgorithm) {
         let backups = [0, 1, 0, 2, 1]
         #expect(picked(table(algorithm, backups: backups)) == [0, 2])
@@ -42,7 +42,7 @@ struct BackupTests {
         #expect(picked(table(algorithm, backups: backups, down: [0, 1, 2, 3, 4])) == [])
     }
 
-    @Test("a request that was at all before them gets to the next ones", arguments: BalancingAlgorithm.allCases)
+    @Test("a request moves to the next tier after trying all lower ones", arguments: BalancingAlgorithm.allCases)
     func nextTier(algorithm: BalancingAlgorithm) {
         let table = table(algorithm, backups: [0, 1, 0, 2])
         #expect(picked(table, tried: [0]) == [2])
@@ -56,7 +56,7 @@ struct BackupTests {
         #expect(!table.hasOther(than: tried))
     }
 
-    @Test("full backends are waited for, and backups are not taken")
+    @Test("requests wait for full backends instead of using backups")
     func full() {
         let table = table(.leastConnections, backups: [0, 1])
         var random = FastGenerator(seed: 1)
@@ -64,7 +64,7 @@ struct BackupTests {
         #expect(table.acquire(key: 0, random: &random) == .full)
     }
 
-    @Test("a backup keeps the sessions that it has")
+    @Test("a backup keeps its existing sessions")
     func sessions() {
         let table = table(.roundRobin, backups: [0, 1])
         #expect(!table.takesNewWork(1))

@@ -11,7 +11,7 @@ import Testing
         let one = TestPool(algorithm, listing)
         let other = TestPool(algorithm, listing.shuffled(using: &random), seed: 77)
         #expect(one.mapping(keys: 2000) == other.mapping(keys: 2000))
-        // The same when both have lost the same backends.
+        // The mappings still agree after both lose the same backends.
         for name in ["10.0.0.3:80", "10.0.0.9:80"] {
             for pool in [one, other] { pool.update { $0.lose(name) } }
         }
@@ -27,7 +27,7 @@ import Testing
         #expect(indices == Self.golden[algorithm])
     }
 
-    /// What `Fixtures/mapping.py`, which knows the algorithms and not this code, says of the same pool.
+    /// The expected mapping, computed independently by `Fixtures/mapping.py`.
     static let golden: [BalancingAlgorithm: [Int]] = [
         .ipHash: [2, 1, 4, 4, 3, 3, 0, 1, 0, 0, 3, 3, 3, 3, 0, 0, 2, 3, 2, 2],
         .consistentHash: [0, 1, 1, 3, 0, 0, 1, 4, 1, 0, 4, 0, 2, 2, 3, 3, 4, 1, 0, 1],
@@ -42,7 +42,7 @@ import Testing
         for (old, new) in zip(before, without) {
             #expect(old == "backend-7" ? new != nil && new != old : new == old)
         }
-        // They spread over the others, not onto a single neighbour.
+        // The keys spread over all other backends, not onto one neighbour.
         let heirs = Set(zip(before, without).filter { $0.0 == "backend-7" }.map(\.1))
         #expect(heirs.count > 5)
         pool.update { $0[7].isUsable = true }
@@ -60,7 +60,7 @@ import Testing
         let share = 10_000 / (count + 1)
         #expect(abs(gained - share) < share / 3)
         if algorithm == .consistentHash {
-            // Nothing moves but to the new one (or, seen the other way, from the removed one).
+            // Keys move only to the added backend, or equivalently only from a removed one.
             #expect(moved == gained)
         } else {
             #expect(moved < gained + 10_000 / 20)
@@ -87,7 +87,7 @@ import Testing
         let total = weights.reduce(0, +)
         for (count, weight) in zip(counts, weights) {
             let expected = Double(picks * weight) / Double(total)
-            // Five standard deviations of the draw; rendezvous hashing knows logarithms to within half a percent or so.
+            // Allow five standard deviations, plus about 0.5 % for the approximate logarithm in rendezvous hashing.
             let inexact = algorithm == .consistentHash ? expected / 100 : 0
             #expect(abs(Double(count) - expected) < 5 * expected.squareRoot() + inexact)
         }
@@ -135,7 +135,7 @@ import Testing
         #expect(counts.allSatisfy { $0 == 655 || $0 == 656 })
     }
 
-    /// Changes that a ring of points answers by more points, or fewer, for everybody.
+    /// Changes for which a hash ring would alter every backend's number of points.
     @Test(arguments: [
         ([2, 1, 1, 1], [2, 1, 1, 1, 1]), ([1, 1, 1, 1], [1, 2, 1, 1]),
         ([2, 1, 1, 1, 1, 1, 1, 1], [2, 2, 1, 1, 1, 1, 1, 1]),

@@ -54,7 +54,7 @@ import Testing
         let pool = TestPool(.leastConnections, weights: weights, seed: seed)
         let total = weights.reduce(0, +)
         for _ in 0..<20 * total { _ = pool.acquire() }
-        // One more would have been one too many for each of them.
+        // Each backend is within one request of its share.
         #expect(zip(pool.inFlight, weights).allSatisfy { abs($0 - 20 * $1) <= 1 })
     }
 

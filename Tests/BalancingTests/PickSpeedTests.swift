@@ -2,9 +2,11 @@ import Balancing
 import Base
 import Testing
 
-/// Prints what a pick and a refresh cost; nothing is asserted, since hosts differ.
+/// Prints the cost of a pick and a refresh.
 ///
-/// Only a release build says something: `swift test -c release -Xswiftc -enable-testing --filter PickSpeed`.
+/// Nothing is asserted, since hosts differ.
+///
+/// Use a release build: `swift test -c release -Xswiftc -enable-testing --filter PickSpeed`.
 @Suite(.serialized) struct PickSpeedTests {
     #if DEBUG
     private static let rounds = 20

@@ -58,7 +58,7 @@ final class TestPool {
     }
 }
 
-/// A backend with a load of its own.
+/// A backend with a new in-flight counter.
 func backend(
     _ name: String,
     weight: Int = 1,

@@ -24,7 +24,7 @@ import Testing
         var had = [Int](repeating: 0, count: weights.count)
         for (turn, chosen) in SmoothSchedule(weights: weights).turns.enumerated() {
             had[Int(chosen)] += 1
-            // In whole numbers: |had - (turn + 1) * weight / total| < 1.
+            // In integers: |had - (turn + 1) * weight / total| < 1.
             #expect(weights.indices.allSatisfy { abs(had[$0] * total - (turn + 1) * weights[$0]) < total })
         }
     }

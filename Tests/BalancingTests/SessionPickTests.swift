@@ -68,7 +68,7 @@ import Testing
             guard case .backend(let index) = pick else { continue }
             counts[index] += 1
             let second = without.acquire(key: UInt64(key), nameHashes: hashes)
-            // Only the keys of the one that is missing move.
+            // Only the missing backend's keys move.
             if index == 1 { #expect(second != pick) } else { #expect(second == pick) }
         }
         #expect(abs(counts[2] - 2_000) < 250 && abs(counts[0] - 1_000) < 250, "\(counts)")

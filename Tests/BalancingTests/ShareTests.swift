@@ -62,7 +62,7 @@ import Testing
         let before = pool.mapping(keys: 1000)
         pool.update { $0[3].share = 0.1 }
         #expect(pool.mapping(keys: 1000) == before)
-        // Not even those that go on to another.
+        // Keys that fail over to another backend do not move either.
         pool.update { $0[2].isUsable = false }
         let without = pool.mapping(keys: 1000)
         pool.update { $0[3].share = 1 }
@@ -127,7 +127,7 @@ import Testing
         var factor = SuccessFactor()
         for _ in 0..<40 { factor.tick(successes: 0, failures: 100) }
         #expect(factor.factor == SuccessFactor.least)
-        // A twentieth of the traffic, all of it served: back within ten seconds.
+        // With 5 % of the traffic and no failures, the backend recovers within ten seconds.
         for _ in 0..<40 { factor.tick(successes: 5, failures: 0) }
         #expect(factor.factor >= 0.6)
         for _ in 0..<20 { factor.tick(successes: 50, failures: 0) }

@@ -1,7 +1,7 @@
 import Health
 import Testing
 
-/// What node `a` makes of a ramp that began before it did, when its own check comes first.
+/// How node `a` adopts an earlier slow start when its local check completes before any peer report.
 @Suite struct AdoptedStartTests {
     private func verdict(checkers: [String]) -> ClusterVerdict {
         let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
@@ -25,13 +25,13 @@ import Testing
         #expect(verdict.ownObservation(now: .seconds(2))?.upFor == .seconds(4))
         _ = verdict.checked(found, now: .seconds(3))
         #expect(verdict.ownObservation(now: .seconds(3))?.upFor == .seconds(5))
-        // So it outlives the one who saw it.
+        // The start time outlives the member that observed it.
         _ = verdict.gone("b", now: .seconds(4))
         #expect(verdict.upSince == .seconds(-2))
     }
 
     @Test func nodes_that_restart_do_not_end_a_ramp_by_their_number() {
-        // Both of the others know, and this node restarts; then one of the others does.
+        // Both peers know the start time. This node restarts, and then one of the peers.
         var verdict = verdict(checkers: ["a", "b", "c"])
         _ = verdict.checked(found, now: .seconds(1))
         _ = verdict.heard(from: "b", up(for: 4), now: .seconds(2))
@@ -56,7 +56,7 @@ import Testing
         _ = verdict.checked(found, now: .seconds(1))
         _ = verdict.heard(from: "b", up(for: nil), now: .seconds(1))
         _ = verdict.checked(found, now: .seconds(50))
-        // The other lost it for a while, and this node did not.
+        // Only the peer lost the backend for a while.
         _ = verdict.heard(from: "b", up(for: 5), now: .seconds(51))
         #expect(verdict.ownObservation(now: .seconds(51))?.upFor == nil)
     }

@@ -105,7 +105,7 @@ struct SeededGenerator: RandomNumberGenerator {
     }
 }
 
-/// Always half of the range: delays without jitter.
+/// Always returns the middle of the range, which removes jitter.
 struct MiddleGenerator: RandomNumberGenerator {
     mutating func next() -> UInt64 { 1 << 63 }
 }

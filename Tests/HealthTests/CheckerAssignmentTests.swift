@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func members_and_backends_with_like_names_are_spread() {
-        // Every set of three of ten members occurs: 120 of them.
+        // All 120 combinations of three out of ten members occur.
         let assignment = CheckerAssignment(members: members(10))
         let sets = Set(Self.backends.map { Set(assignment.checkers(of: $0)) })
         #expect(sets.count == 120)

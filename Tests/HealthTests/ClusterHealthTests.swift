@@ -1,7 +1,7 @@
 import Health
 import Testing
 
-/// A whole cluster's health of one backend, from many seeds.
+/// Cluster-wide health checking of one backend, over many seeds.
 @Suite struct ClusterHealthTests {
     private static let seeds: [UInt64] = Array(1...8)
 
@@ -52,7 +52,7 @@ import Testing
             cluster.run(for: .seconds(60))
             let down = cluster.living.filter { $0.verdict.state == .down }.map(\.name)
             #expect(down == [cluster.nodes[lonely].name], "seed \(seed)")
-            // Not even after it was out for all.
+            // The same holds after the backend was down for all nodes.
             setReachable(false, &cluster)
             cluster.run(for: .seconds(60))
             #expect(cluster.living.allSatisfy { $0.verdict.state == .down })
@@ -102,7 +102,7 @@ import Testing
             #expect(factors[0] < 1, "seed \(seed)")
             widest = max(widest, factors[factors.count - 1] - factors[0])
         }
-        // What the travel of news makes of a window of 30 s, twice: there, and on by one who takes over.
+        // Allow two gossip delays in the 30 s window: one to a node, and one from a checker that takes over.
         #expect(widest <= 0.4 / 30 + 1e-9)
         print("\(count) members: shares in the ramp differ by \(widest) at most")
     }

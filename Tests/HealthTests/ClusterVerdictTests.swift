@@ -2,8 +2,10 @@ import Testing
 
 @testable import Health
 
-/// Scripts of one node, `a`; interval 5 s and timeout 1 s, so that opinions count for 14 s, patience is 3 s, others are
-/// relied on for 50 s, and a request that was served counts for 1 s.
+/// Tests of one node, `a`, with a 5 s interval and a 1 s timeout.
+///
+/// Reports are then fresh for 14 s, the report timeout is 3 s, down backends are rechecked every 50 s, and the grace
+/// period after a successful request is 1 s.
 @Suite struct ClusterVerdictTests {
     private static let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
 
@@ -18,14 +20,14 @@ import Testing
         return history
     }
 
-    /// A node that knows these checkers, and nothing of the backend.
+    /// A node that has these checker candidates but no results yet.
     private func begun(_ candidates: [String]) -> ClusterVerdict {
         var verdict = ClusterVerdict(own: "a", timing: Self.timing, now: .zero)
         _ = verdict.assigned(to: candidates, now: .zero)
         return verdict
     }
 
-    /// A node that has looked, has heard its checkers, and has the backend up.
+    /// A node whose local check and checkers all report the backend up.
     private func calm(_ candidates: [String] = ["b", "c", "d", "e", "f"]) -> ClusterVerdict {
         var verdict = begun(candidates)
         for member in candidates.prefix(3) where member != "a" { _ = verdict.heard(from: member, up, now: .zero) }
@@ -56,7 +58,7 @@ import Testing
     @Test func a_node_looks_once_for_itself_and_then_relies_on_the_checkers() {
         var verdict = ClusterVerdict(own: "a", timing: Self.timing, now: .zero)
         #expect(verdict.assigned(to: ["b", "c", "d"], now: .zero) == .init(checks: .begin))
-        // What they say is good enough to begin with.
+        // A peer's report is enough for the initial state.
         #expect(verdict.heard(from: "b", up, now: .seconds(1)) == .init(verdict: .becameUp))
         #expect(!verdict.isReached)
         #expect(verdict.checked(reached, now: .seconds(1)) == .init(checks: .end))
@@ -76,7 +78,7 @@ import Testing
         #expect(verdict.checked(failedOnce, now: .seconds(2)) == .none)
         #expect(verdict.heard(from: "b", down, now: .seconds(11)) == .none)
         #expect(verdict.heard(from: "c", down, now: .seconds(12)) == .init(verdict: .becameDown, checks: .soon))
-        // Its own thresholds have yet to say so.
+        // The local threshold has not been reached yet.
         #expect(verdict.isDoubtful && verdict.isChecking)
         #expect(verdict.checked(failedOnce, now: .seconds(12)) == .init(checks: .soon))
         #expect(verdict.checked(lost, now: .seconds(12)) == .init(checks: .end))
@@ -91,7 +93,7 @@ import Testing
         #expect(verdict.checked(failedOnce, now: .seconds(1)) == .none)
         verdict.served(now: .seconds(2))
         #expect(verdict.heard(from: "b", down, now: .seconds(2)) == .none)
-        // It has served none for a second.
+        // The backend has served no request for a second.
         #expect(verdict.heard(from: "c", down, now: .seconds(3)) == .init(verdict: .becameDown, checks: .soon))
     }
 
@@ -110,7 +112,7 @@ import Testing
         #expect(verdict.checked(reached, now: .seconds(1)) == .init(checks: .end))
         #expect(verdict.checkers == ["d", "e", "f"])
         #expect(verdict.heard(from: "b", down, now: .seconds(2)) == .none)
-        // Whoever changes its mind is heard again.
+        // A refuted member counts again once its report changes.
         _ = verdict.heard(from: "b", up, now: .seconds(3))
         #expect(verdict.checkers == ["b", "d", "e"])
     }
@@ -131,7 +133,7 @@ import Testing
         for member in ["b", "c", "d"] { _ = verdict.heard(from: member, up, now: .zero) }
         #expect(verdict.isChecking)
         #expect(verdict.assigned(to: ["b", "c", "d", "a"], now: .zero) == .init(checks: .end))
-        // Members of other releases count on the first three alone.
+        // Older releases rely only on the first three candidates.
         #expect(verdict.assigned(to: ["b", "c", "d", "a"], without: ["b"], now: .zero) == .init(checks: .begin))
     }
 
@@ -149,7 +151,7 @@ import Testing
         #expect(verdict.failed(now: .seconds(1)) == .init(checks: .now))
         #expect(verdict.failed(now: .seconds(1)) == .none)
         #expect(verdict.checked(failedOnce, now: .seconds(2)) == .none)
-        // What it alone cannot reach is out here alone, and it goes on checking.
+        // A backend that only this node cannot reach is down only here, and local checks continue.
         #expect(verdict.checked(lost, now: .seconds(12)) == .init(verdict: .becameDown))
         #expect(verdict.heard(from: "b", up, now: .seconds(20)) == .none)
         #expect(verdict.isChecking)
@@ -161,7 +163,7 @@ import Testing
         for member in ["b", "c", "d"] { _ = verdict.heard(from: member, down, now: .zero) }
         #expect(verdict.checked(lost, now: .zero) == .init(verdict: .becameDown, checks: .end))
         #expect(verdict.heard(from: "e", up, now: .seconds(1)) == .init(checks: .now))
-        // Only e reaches it: that is asked once.
+        // Only e reaches the backend, which triggers a single local check.
         #expect(verdict.checked(lost, now: .seconds(1)) == .init(checks: .end))
         #expect(verdict.heard(from: "e", up, now: .seconds(2)) == .none)
         #expect(verdict.heard(from: "b", up, now: .seconds(3)) == .init(checks: .now))
@@ -178,7 +180,7 @@ import Testing
         #expect(verdict.checked(lost, now: .seconds(50)) == .init(checks: .end))
         #expect(verdict.needed(true, now: .seconds(51)) == .init(checks: .begin))
         #expect(verdict.checked(lost, now: .seconds(52)) == .none)
-        // Another backend is back: so this one is looked at twice more.
+        // Another backend has recovered, so this one is checked twice more.
         #expect(verdict.needed(false, now: .seconds(53)) == .none)
         #expect(verdict.checked(lost, now: .seconds(54)) == .none)
         #expect(verdict.checked(lost, now: .seconds(59)) == .init(checks: .end))
@@ -193,12 +195,12 @@ import Testing
         #expect(verdict.nextEvent == nil)
         #expect(verdict.checked(failedOnce, now: .seconds(18)) == .none)
         #expect(verdict.checked(lost, now: .seconds(28)) == .init(verdict: .becameDown))
-        // Somebody speaks again, and reaches it: that is worth a look.
+        // A new successful peer report triggers a check.
         #expect(verdict.heard(from: "b", up, now: .seconds(29)) == .init(checks: .now))
         #expect(verdict.checked(reached, now: .seconds(29)) == .init(verdict: .becameUp, checks: .end))
     }
 
-    // MARK: Whose word counts
+    // MARK: Which reports count
 
     @Test func a_stale_opinion_does_not_count() {
         var verdict = begun(["b", "c", "d"])

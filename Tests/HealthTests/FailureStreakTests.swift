@@ -32,9 +32,9 @@ import Testing
         #expect(streak.takeSuccess() && !streak.takeSuccess() && streak.count == 1)
     }
 
-    // MARK: Failures that may be a request's doing
+    // MARK: Failures that a request may have caused
 
-    /// Whether each of these failures, at a second each, completed a streak of three.
+    /// Whether each failure, one per second, completed a streak of three.
     private func reports(_ streak: FailureStreak, _ requests: [UInt64], window: Duration = .seconds(60)) -> [Bool] {
         requests.enumerated().map { second, request in
             streak.recordFailure(of: request, window: window, threshold: 3, now: .seconds(second))

@@ -3,7 +3,7 @@ import Testing
 @testable import Health
 
 @Suite struct FaultyMembersTests {
-    /// What node `a` has of a backend, and what others say of it.
+    /// A backend's state at node `a`, with the given peer reports.
     private func verdict(isUp: Bool, _ words: [String: Bool]) -> ClusterVerdict {
         let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
         var verdict = ClusterVerdict(own: "a", timing: timing, now: .zero)

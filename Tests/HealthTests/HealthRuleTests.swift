@@ -1,7 +1,7 @@
 import Health
 import Testing
 
-/// The rule itself: whose word is good for what.
+/// How local and peer results combine.
 @Suite struct HealthRuleTests {
     private typealias Finding = HealthRule.Finding
 
@@ -27,7 +27,7 @@ import Testing
         )
     }
 
-    /// What up to three others may say.
+    /// Combinations of results from up to three peers.
     private static let words: [[Finding]] = {
         let pairs = all.flatMap { first in all.map { [first, $0] } }
         return [[]] + all.map { [$0] } + pairs + pairs.flatMap { pair in all.map { pair + [$0] } }
@@ -62,7 +62,7 @@ import Testing
     @Test func others_thresholds_stand_in_for_the_own_ones_after_a_look() {
         #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.isCut) == .down)
         #expect(state(.down, own: Self.hasJustSucceeded, Self.reaches, Self.reaches) == .up)
-        // Not of one alone, and not of those whose thresholds are not reached.
+        // Neither a single peer nor peers below their thresholds are enough.
         #expect(state(.up, own: Self.hasJustFailed, Self.isCut) == .up)
         #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.hasJustFailed) == .up)
         #expect(state(.up, own: Self.hasJustFailed, Self.isCut, Self.reaches) == .up)

@@ -11,7 +11,7 @@ import Testing
         #expect(PanicRule().usable(states(up: 1, down: 2)) == [true, false, false])
     }
 
-    /// Up, down, threshold, panic.
+    /// The arguments are the up count, the down count, the threshold and whether panic is expected.
     @Test(arguments: [
         (2, 2, 50, false), (1, 3, 50, true), (0, 4, 99, true), (0, 4, 100, false), (3, 1, 0, true), (4, 0, 0, false),
         (0, 0, 0, false), (1, 2, 66, true), (1, 2, 67, false), (0, 1, -5, true), (0, 1, 1_000, false),

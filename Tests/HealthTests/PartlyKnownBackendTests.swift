@@ -11,7 +11,7 @@ import Testing
         return history
     }
 
-    /// How often each of the members that know a backend has checked it between the seconds 100 and 200.
+    /// How often each member that knows the backend checked it between 100 s and 200 s.
     private func checks(by knowing: [String], candidates: [String]) -> [Int] {
         var verdicts = knowing.map { ClusterVerdict(own: $0, timing: Self.timing, isAdded: true, now: .zero) }
         var nextChecks = knowing.map { _ in 0 }
@@ -41,7 +41,7 @@ import Testing
         #expect(checks(by: ["x"], candidates: candidates) == [20])
         #expect(checks(by: ["x", "y"], candidates: candidates) == [20, 0])
         #expect(checks(by: ["z", "y", "x"], candidates: candidates) == [0, 0, 20])
-        // Whoever may take a checker's place comes first.
+        // Standby candidates take precedence.
         #expect(checks(by: ["x", "h", "e"], candidates: candidates) == [0, 0, 20])
     }
 

@@ -110,7 +110,7 @@ private struct EjectingPool {
         #expect(pool.nextEvent == .seconds(10))
     }
 
-    /// Backends, per cent, how many may be ejected.
+    /// The arguments are the pool size, the percentage and the expected ejection limit.
     @Test(arguments: [(10, 50, 5), (10, 55, 5), (3, 50, 1), (3, 10, 1), (2, 1, 1), (5, 0, 0), (1, 100, 0), (4, 100, 4)])
     func only_a_part_of_the_pool_is_ejected(count: Int, percent: Int, expected: Int) {
         var pool = pool(count, percent: percent)

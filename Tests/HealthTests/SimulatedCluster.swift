@@ -9,7 +9,7 @@ struct SimulatedCluster {
     static let timeout = Duration.seconds(1)
     static let healthyThreshold = 2
     static let unhealthyThreshold = 3
-    /// The longest time to find out that a backend is dead: a check may just have succeeded.
+    /// The worst-case time to detect a dead backend, when a check has just passed.
     static let window = interval * 1.1 * Double(unhealthyThreshold) + timeout
 
     private static let step = Duration.milliseconds(50)
@@ -22,7 +22,7 @@ struct SimulatedCluster {
         var nextTelling = Duration.zero
         var isAlive = true
         var isDraining = false
-        /// Whether the backend answers this node.
+        /// Whether the backend responds to this node.
         var reaches = true
         var checks = 0
     }
@@ -85,7 +85,7 @@ struct SimulatedCluster {
         membersChanged()
     }
 
-    /// Lets time pass.
+    /// Advances the virtual clock.
     mutating func run(for duration: Duration) {
         let end = now + duration
         while now < end {

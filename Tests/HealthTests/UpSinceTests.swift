@@ -1,7 +1,7 @@
 import Health
 import Testing
 
-/// When a backend came up, as node `a` has it.
+/// When node `a` considers a backend to have come up.
 @Suite struct UpSinceTests {
     private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterVerdict {
         let timing = ClusterVerdict.Timing(interval: .seconds(5), timeout: .seconds(1))
@@ -53,7 +53,7 @@ import Testing
         #expect(verdict.upSince == .seconds(90))
         _ = verdict.heard(from: "c", up(for: 1), now: .seconds(101))
         #expect(verdict.upSince == .seconds(100))
-        // One that came later changes nothing; one of whom it was not known that it came earlier does, for all alike.
+        // A later start changes nothing. A newly learned earlier start does, equally on all nodes.
         _ = verdict.heard(from: "d", up(for: 1), now: .seconds(103))
         #expect(verdict.upSince == .seconds(100))
         _ = verdict.heard(from: "d", up(for: 5), now: .seconds(103))
@@ -87,7 +87,7 @@ import Testing
         _ = verdict.heard(from: "b", up(for: 4), now: .seconds(10))
         _ = verdict.heard(from: "c", up(for: 3), now: .seconds(10))
         #expect(verdict.upSince == .seconds(7))
-        // Its own first result is no news, and it tells what it heard.
+        // The first local result changes nothing, and the node reports the adopted start.
         _ = verdict.checked(history(.up), now: .seconds(11))
         #expect(verdict.upSince == .seconds(7))
         #expect(verdict.ownObservation(now: .seconds(11))?.upFor == .seconds(4))
@@ -101,7 +101,7 @@ import Testing
         #expect(verdict.upSince == .seconds(5))
         #expect(verdict.gone("c", now: .seconds(11)) == .none)
         _ = verdict.assigned(to: ["a", "b", "d"], now: .seconds(11))
-        // Two votes: the second of them is a majority.
+        // With two votes, the later one completes the majority.
         #expect(verdict.upSince == .seconds(6))
         _ = verdict.checked(history(.up), now: .seconds(12))
         #expect(verdict.upSince == .seconds(6))

@@ -21,7 +21,7 @@ import Testing
         return all
     }
 
-    /// Reads all that is new, as bytes; returns the number of pages.
+    /// Copies all new records through their wire encoding and returns the number of pages.
     @discardableResult
     private func copy(from source: SharedTable, to target: SharedTable, _ cursor: inout SharedCursor) throws -> Int {
         for count in 1... {
@@ -33,7 +33,7 @@ import Testing
         return 0
     }
 
-    @Test("a change replaces the entry before it, though its clock is behind")
+    @Test("an update replaces the previous entry even if its clock is behind")
     func slowClock() {
         let (fast, slow) = (table(), table())
         fast.change(key(1)) { _ in entry(time: 500) }
@@ -44,7 +44,7 @@ import Testing
     }
 
     @Test(
-        "members that miss news and read one another's changes in a ring come to the same",
+        "members that miss updates converge by pulling changes in a ring",
         arguments: 1...20 as ClosedRange<UInt64>
     )
     func ring(seed: UInt64) throws {
@@ -62,7 +62,7 @@ import Testing
         #expect(tables.allSatisfy { records(of: $0) == records(of: tables[0]) })
     }
 
-    @Test("a large table comes in pages, and after its restart all of it again")
+    @Test("a large table is read in pages, and from the start after a restart")
     func pages() throws {
         let (source, target) = (table(), table(seed: 2))
         for number in 0..<30_000 { source.change(key(number)) { _ in entry() } }
@@ -74,7 +74,7 @@ import Testing
         #expect(restarted.page(after: cursor).records.count == 1)
     }
 
-    @Test("a full table drops what ends first, and what is precious last")
+    @Test("a full table evicts the entries that end first, and protected ones last")
     func full() {
         let table = table(entries: 640)
         var precious = entry(end: 1)
@@ -87,7 +87,7 @@ import Testing
         #expect(records(of: table).isEmpty)
     }
 
-    @Test("a file has all entries, and damage is noticed")
+    @Test("a file round-trips all entries, and corruption is detected")
     func file() {
         let source = table()
         var full = entry()

@@ -1,14 +1,12 @@
-/// `e` to the power of each of eight numbers that are at most 0, to within 3 in 10^7 of the result.
+/// Computes `exp(x)` for eight non-positive values, with a relative error of at most 3 in 10^7.
 ///
-/// The standard library has no exponential; this one is the same on every machine and has no branches. 2 is raised to the
-/// whole part through the exponent's bits and to the rest, at most a half either way, by Taylor's series.
-///
-/// - Parameter powers: At most 0 each; what is below -87 counts as that, which gives about 10^-38.
-/// - Returns: Numbers above 0 and at most 1.
+/// The standard library has no exponential. This one is branch-free and identical on every machine. It computes the
+/// integer power of 2 through the exponent bits, and the remainder, within ±0.5, with a Taylor series. Inputs below -87
+/// are clamped, which gives about 10^-38.
 @inline(__always)
 func exponential(_ powers: SIMD8<Float>) -> SIMD8<Float> {
     let scaled = powers.clamped(lowerBound: SIMD8(repeating: -87), upperBound: .zero) * 1.442_695_04
-    // Adding 1.5 * 2^23 leaves the nearest whole number in the lowest bits.
+    // Adding 1.5 * 2^23 leaves the nearest integer in the lowest bits.
     let shifted = scaled + 12_582_912
     let fraction = (scaled - (shifted - 12_582_912)) * 0.693_147_18
     // 1/2, 1/6, 1/24 and so on.
@@ -23,10 +21,7 @@ func exponential(_ powers: SIMD8<Float>) -> SIMD8<Float> {
     return series * power
 }
 
-/// `e` to the power of a number that is at most 0.
-///
-/// - Parameter power: At most 0.
-/// - Returns: A number above 0 and at most 1.
+/// Computes `exp(x)` for a non-positive value.
 func exponential(_ power: Float) -> Float {
     exponential(SIMD8(repeating: power))[0]
 }

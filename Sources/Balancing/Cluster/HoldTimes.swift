@@ -1,12 +1,18 @@
-/// The time that exchanges are in flight (hold time), in the whole pool and at each backend, as this node measured it.
+/// The locally measured time that exchanges stay in flight (hold time), per pool and per backend.
 ///
-/// The others' reported counts are reduced over time at the rate at which exchanges end at the backend.
+/// Peers' reported counts decay at the rate at which exchanges complete at the backend.
 struct HoldTimes: Sendable {
-    /// The mean over the whole pool, in which about the last hundred exchanges count; seconds, 0 before the first.
+    /// The pool-wide moving average over about 100 exchanges, in seconds.
+    ///
+    /// Zero before the first exchange.
     private(set) var mean: Float = 0
-    /// 1 / hold time in seconds for each backend; 0 as long as nothing is known, so that counts are not reduced.
+    /// The reciprocal hold time of each backend, in 1/s.
+    ///
+    /// Zero without measurements, so that counts do not decay.
     private(set) var rates: [SIMD8<Float>]
-    /// The sum of the hold times at each backend, in which older exchanges count less; ``counts`` has their number.
+    /// The exponentially decayed sum of hold times per backend.
+    ///
+    /// ``counts`` has the matching sample counts.
     private var sums: [SIMD8<Float>]
     private var counts: [SIMD8<Float>]
 
@@ -14,7 +20,7 @@ struct HoldTimes: Sendable {
     private static let share: Float = 0.01
     /// The number of exchanges with the pool's mean hold time that are added to each backend's record.
     private static let prior: Float = 5
-    /// The factor on the sums after each update.
+    /// The decay factor applied to the sums on each update.
     private static let memory: Float = 0.9
     /// The shortest hold time that is distinguished from zero, in seconds.
     private static let shortest: Float = 1e-6
@@ -24,20 +30,13 @@ struct HoldTimes: Sendable {
         (rates, sums, counts) = (nothing, nothing, nothing)
     }
 
-    /// Takes over the measurements for a former list of backends.
-    ///
-    /// `carry`: Converts that list's vectors into this one's.
+    /// Inherits the measurements of a previous backend list, whose vectors `carry` converts to the new layout.
     mutating func takeOver(from old: HoldTimes, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         mean = old.mean
         (rates, sums, counts) = (carry(old.rates), carry(old.sums), carry(old.counts))
     }
 
-    /// Takes in exchanges that ended at a backend.
-    ///
-    /// - Parameters:
-    ///   - position: The backend's position.
-    ///   - seconds: How long they were in flight, all together.
-    ///   - count: How many, at least 1.
+    /// Records `count` completed exchanges, with a total duration of `seconds`, for the backend at `position`.
     mutating func record(_ position: Int, seconds: Float, count: Int) {
         let number = Float(count)
         let kept = exponential(number * -0.010_050_336)

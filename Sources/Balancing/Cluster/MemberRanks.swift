@@ -1,13 +1,13 @@
 import Base
 
-/// The order of the nodes at each backend, by which they break ties between equally loaded backends differently.
+/// Ranks the members per backend, so that nodes break ties between equally loaded backends differently.
 ///
-/// For each backend the members have a different order, made from hashes of the member's and the backend's name. The node at
-/// position `r` of `n` adds `r / n`, less than one request, to the backend's load. So nodes that know nothing of each other's
-/// picks still begin with different backends, and each of them is first as often as the others.
+/// Each backend orders the members by hashes of the member and backend names. The node at rank `r` of `n` adds `r / n`,
+/// less than one request, to the backend's load. Nodes thus start with different backends without knowing each other's
+/// picks, and each is first equally often.
 ///
-/// The orders change with each turn, a number that all nodes have alike at a time. Otherwise one of two equal backends would get most of
-/// a small cluster's few requests for ever.
+/// The ranks change with each rotation, a number that all nodes share. Otherwise, in a small and lightly loaded
+/// cluster, one of two equal backends would always get most requests.
 struct MemberRanks: Sendable {
     private static let seed: UInt64 = 3
 
@@ -15,23 +15,22 @@ struct MemberRanks: Sendable {
     private let others: [UInt64]
     private let backends: [UInt64]
 
-    /// The orders of these members at these backends.
     init(of own: String, among others: [String], backends: [String]) {
         self.own = XXH64.hash(own, seed: Self.seed)
         self.others = others.map { XXH64.hash($0, seed: Self.seed) }
         self.backends = backends.map { XXH64.hash($0, seed: Self.seed) }
     }
 
-    /// The length of a turn.
+    /// The duration of a rotation.
     ///
-    /// After each change a node prefers backends that still serve other nodes' requests, so a turn should outlast a request. Short
-    /// requests allow short turns, which spread a light load sooner.
+    /// After each change a node prefers backends that still serve other nodes' requests, so a rotation should outlast a
+    /// request. Short requests allow short rotations, which spread a light load sooner.
     static func turnMilliseconds(meanHoldSeconds: Float) -> UInt64 { meanHoldSeconds < 0.05 ? 100 : 2_000 }
 
-    /// How many comparisons a new turn takes.
+    /// The number of comparisons needed to recompute the ranks.
     var cost: Int { others.count * backends.count }
 
-    /// The positions of the node in the orders of a turn, by backend: from 0 to the number of others.
+    /// This node's rank at each backend in a rotation, from 0 to the number of peers.
     func ranks(turn: UInt64) -> [Int] {
         let shift = turn == 0 ? 0 : Mixing.mix(turn)
         return backends.map { backend in
@@ -40,13 +39,7 @@ struct MemberRanks: Sendable {
         }
     }
 
-    /// The positions of a node in the orders of the turn 0, by backend.
-    ///
-    /// - Parameters:
-    ///   - own: The node's name.
-    ///   - others: The names of the other living members.
-    ///   - backends: The backends' names.
-    /// - Returns: From 0 to the number of others, for each backend.
+    /// The named node's rank at each backend in rotation 0, from 0 to the number of peers.
     static func ranks(of own: String, among others: [String], backends: [String]) -> [Int] {
         MemberRanks(of: own, among: others, backends: backends).ranks(turn: 0)
     }

@@ -1,7 +1,9 @@
 extension WaterFilling {
     package struct Member: Sendable, Hashable {
         package var name: String
-        /// Whether it gets new work; false while it drains, when only its counts matter.
+        /// Whether the member accepts new work.
+        ///
+        /// While it drains, only its counts matter.
         package var takesWork: Bool
 
         package init(name: String, takesWork: Bool = true) {
@@ -11,7 +13,7 @@ extension WaterFilling {
     }
 }
 
-/// What the other living members reported of one pool.
+/// The other live members' load reports for one pool.
 struct OtherMembers: Sendable {
     /// One member's latest numbers.
     private struct Entry: Sendable {
@@ -25,13 +27,15 @@ struct OtherMembers: Sendable {
         var nearPart: Float = 1
     }
 
-    /// The largest count that is accepted; up to it every whole number is exact.
+    /// The largest accepted count.
+    ///
+    /// A `Float` represents every integer up to it exactly.
     private static let countMax = 1 << 24
     /// The highest rate that is accepted.
     private static let rateMax = 1e9
 
     private var entries: [Entry] = []
-    /// The sums of the last counts, however old, by position; whole numbers.
+    /// The sum of the latest reported counts at each position, regardless of age.
     private(set) var sums: [SIMD8<Float>]
     private var indices: [String: Int] = [:]
 
@@ -39,14 +43,12 @@ struct OtherMembers: Sendable {
         sums = Array(repeating: .zero, count: vectorCount)
     }
 
-    /// Takes over the members' reports about a former list of backends.
-    ///
-    /// `carry`: Converts that list's vectors into this one's.
+    /// Inherits the reports for a previous backend list, whose vectors `carry` converts to the new layout.
     mutating func takeOver(from old: OtherMembers, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
         indices = old.indices
         entries = old.entries.map { entry in
             var entry = entry
-            // A report about a list without backends has no counts, and holds for the new ones all the same.
+            // A report for an empty backend list has no counts, but still applies to the new backends.
             if entry.at != nil { entry.counts = carry(entry.counts) }
             return entry
         }
@@ -74,7 +76,7 @@ struct OtherMembers: Sendable {
         }
     }
 
-    /// Replaces a member's former report, and its part in `left`, the estimate of what the others still have in flight.
+    /// Replaces a member's report and its contribution to the `remoteInFlight` estimate.
     mutating func receive(
         _ report: WaterFilling.Report,
         from member: String,
@@ -114,7 +116,7 @@ struct OtherMembers: Sendable {
         return total > 0 ? sums[0] / total : 0.5
     }
 
-    /// Adds the estimate of what is still in flight of every member's counts.
+    /// Adds each member's reported counts, decayed by their age.
     func add(to left: inout [SIMD8<Float>], rates: [SIMD8<Float>], now: Duration) {
         for entry in entries {
             guard let at = entry.at else { continue }
@@ -128,7 +130,7 @@ struct OtherMembers: Sendable {
         entries.contains { entry in entry.at.map { $0 >= time } ?? false }
     }
 
-    /// An estimate of what the members have sent to each tier since their reports and still have in flight.
+    /// Estimates the in-flight work that peers have sent to each tier since their last reports.
     func unseen(hold: Float, now: Duration) -> (near: Float, far: Float) {
         guard hold > 0 else { return (0, 0) }
         var sums: (near: Float, far: Float) = (0, 0)

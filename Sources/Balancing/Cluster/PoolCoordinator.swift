@@ -7,8 +7,8 @@
 ///     let table = PickTable(algorithm: .leastConnections, backends: backends, board: pool.board)
 ///     pool.setMembers([.init(name: "a"), .init(name: "b")])                 // when members change
 ///     pool.setBackends(backends)                                            // with every new table
-///     let report = pool.publish(now: now)                                   // every gossip interval: tell the others
-///     pool.receive(report, from: "b", now: now)                             // what another told
+///     let report = pool.publish(now: now)                                   // every gossip interval: send to peers
+///     pool.receive(report, from: "b", now: now)                             // a report from a peer
 ///     pool.refresh(now: now)                                                // every 5 to 20 ms
 ///
 /// while loops pick with ``PickTable/acquire(key:random:tried:)`` and end exchanges with
@@ -24,18 +24,16 @@ package struct PoolCoordinator: Sendable {
     private var limited: [Int] = []
     private var own: [Int]
     private var seen: [BackendLoad.Totals]
-    /// The number of picks before the last report, over all backends.
+    /// The total number of picks as of the last report.
     private var arrivals: Int
     /// Whether this node had nothing in flight at the last refresh, and nothing had ended since the previous one.
     package private(set) var isIdle = true
     private var hadWork = false
 
-    /// A coordinator that knows of no other node; until then balancing follows this node's own counts.
+    /// Creates a coordinator that balances on local counts until it learns of peers.
     ///
-    /// - Parameters:
-    ///   - node: The node's name.
-    ///   - backends: All backends of the pool in configured order; names, zones and number must stay as they are.
-    ///   - constants: Other numbers than the defaults, for an evaluation.
+    /// `backends` is in configured order, and its names, zones and count must not change. `constants` overrides the
+    /// defaults for evaluations.
     package init(
         node: String,
         backends: [PickTable.Backend],
@@ -56,9 +54,9 @@ package struct PoolCoordinator: Sendable {
 
     // MARK: Input
 
-    /// Takes in new weights, shares, health and limits, as of a new table.
+    /// Updates weights, shares, health and limits.
     ///
-    /// - Parameter backends: The same backends in the same order, with the same ``BackendLoad``.
+    /// The backends, their order and their ``BackendLoad`` must be unchanged.
     package mutating func setBackends(_ backends: [PickTable.Backend]) {
         self.backends = backends
         policy.setWeights(backends.map { $0.isUsable ? $0.effectiveWeight : 0 })
@@ -69,13 +67,10 @@ package struct PoolCoordinator: Sendable {
         writeLimits()
     }
 
-    /// Takes over what was known before the pool's list of backends, or anything else about the pool, was changed.
+    /// Inherits the state of the pool's previous coordinator after a configuration change.
     ///
-    /// - Parameters:
-    ///   - old: The pool's former coordinator.
-    ///   - indices: By backend, its index there; nil for one that is new.
-    ///   - members: All living members, with or without this node.
-    ///   - now: The time.
+    /// `indices` gives each backend's previous index, or nil if it is new. `members` lists all live members, with or
+    /// without this node.
     package mutating func takeOver(
         from old: PoolCoordinator,
         indices: [Int?],
@@ -95,13 +90,12 @@ package struct PoolCoordinator: Sendable {
         writeLimits()
     }
 
-    /// The number of picks of the present backends so far, as of the last read of the counters.
+    /// The total picks of the current backends when the counters were last read.
     private var picks: Int { zip(own, seen).reduce(0) { $0 &+ $1.0 &+ $1.1.ended } }
 
-    /// Sets which members are alive; reports of others are dropped.
+    /// Sets the live members, with or without this node, and drops all other members' reports.
     ///
-    /// - Parameter members: All living members, with or without this node.
-    /// - Returns: Whether some backend's limit has been raised, so that waiting requests should try again.
+    /// - Returns: Whether a backend's limit rose, so that queued requests should retry.
     @discardableResult
     package mutating func setMembers(_ members: [WaterFilling.Member]) -> Bool {
         policy.setMembers(members)
@@ -109,23 +103,14 @@ package struct PoolCoordinator: Sendable {
         return writeLimits()
     }
 
-    /// Drops the reports of a member that has restarted.
-    ///
-    /// - Parameter member: Its name.
-    /// - Returns: Whether some backend's limit has been raised.
+    /// Drops the reports of a restarted member and returns whether a backend's limit rose.
     @discardableResult
     package mutating func forget(_ member: String) -> Bool {
         policy.forget(member)
         return writeLimits()
     }
 
-    /// Takes in another member's report.
-    ///
-    /// - Parameters:
-    ///   - report: The report.
-    ///   - member: Its name.
-    ///   - now: When it came.
-    /// - Returns: Whether some backend's limit has been raised.
+    /// Applies a member's report and returns whether a backend's limit rose.
     @discardableResult
     package mutating func receive(_ report: WaterFilling.Report, from member: String, now: Duration) -> Bool {
         policy.receive(report, from: member, now: now)
@@ -134,19 +119,16 @@ package struct PoolCoordinator: Sendable {
         return writeLimits() || hasMoreRoom
     }
 
-    /// Changes the backends that each member prefers if that is due, so that all backends get their share of a light load.
+    /// Rotates the members' preferred backends when due, so that a light load is spread over all backends.
     ///
-    /// Call it with each refresh: until all members have switched, several of them prefer the same backends.
+    /// Call this on every refresh: until all members have rotated, several prefer the same backends.
     package mutating func rotateRanks(wallClockMilliseconds: UInt64) {
         if policy.rotateRanks(wallClockMilliseconds: wallClockMilliseconds) { writeTies() }
     }
 
     // MARK: Results
 
-    /// Makes the report for the others.
-    ///
-    /// - Parameter now: The time.
-    /// - Returns: A report that contains every backend, and whether some backend's limit has been raised.
+    /// Returns this node's report on every backend, and whether a backend's limit rose.
     package mutating func publish(now: Duration) -> (report: WaterFilling.Report, hasMoreRoom: Bool) {
         look()
         let total = picks
@@ -156,10 +138,7 @@ package struct PoolCoordinator: Sendable {
         return (report, writeLimits())
     }
 
-    /// Computes the targets again and writes them to the board.
-    ///
-    /// - Parameter now: The time.
-    /// - Returns: Whether some backend's limit has been raised.
+    /// Recomputes the targets, writes them to the board and returns whether a backend's limit rose.
     @discardableResult
     package mutating func refresh(now: Duration) -> Bool {
         look()

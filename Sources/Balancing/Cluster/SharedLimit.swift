@@ -1,42 +1,39 @@
-/// How much of a cluster-wide `max_connections` one node may use: what it has told the others, and its part of the rest.
+/// One node's share of a cluster-wide `max_connections`: its reported count plus an equal part of the free slots.
 ///
-///     limit = told + ceil((max - others - told) / N)
+///     limit = reported + ceil((max - others - reported) / N)
 ///
-/// The limit holds only approximately, since no node asks the others before it uses a free place. So nodes that use the last free
-/// places at the same moment, before any of them has reported that, may together exceed `max`. Each node rounds its part up,
-/// since otherwise no node could use the last places: that allows N - 1 too many at most. So a backend with a `max_connections`
-/// of 1 and a free place gets up to N exchanges at a time in the worst case, and a full one gets no more. On the other hand, a
-/// node may have used up its part while others have not used theirs; with each report it gets a part of what is left.
+/// The limit is approximate, since nodes take free slots without asking each other. Nodes that take the last slots at
+/// the same time may together exceed `max`. Shares are rounded up so that the last slots are usable, which allows an
+/// overshoot of at most N - 1. A backend with `max_connections` 1 and a free slot thus gets up to N concurrent
+/// exchanges, and a full one gets no more. Conversely, a node may exhaust its share while others have not. Each report
+/// then gives it part of the remainder.
 ///
-/// `told` is the lesser of the last two reports, since reports of different nodes come at different times. If a node combined its
-/// newest count with older reports of the others, it would take a second part of places of which the others are still taking
-/// their first, and together they would exceed `max` by up to a half.
+/// `reported` is the lower of the last two reports, since nodes report at different times. Combining its newest count
+/// with older peer reports would let a node take a second share of slots that peers are still claiming, and overshoot
+/// `max` by up to half.
 ///
-/// Measured with load that starts and ends on all nodes at once, reports every 100 ms, and a `max` of 10 and of 100: 3 nodes
-/// exceeded it by 2 at most and 0.1 to 0.3 on average, 10 nodes by 9 and 0.3 to 0.6; with every tenth report lost, by up to 20 of
-/// 100.
+/// Measured with load that starts and ends on all nodes at once, reports every 100 ms, and a `max` of 10 and of 100: 3
+/// nodes overshot by at most 2 and by 0.1 to 0.3 on average, and 10 nodes by at most 9 and by 0.3 to 0.6. With 10 % of
+/// reports lost, the overshoot was up to 20 of 100.
 package struct SharedLimit: Sendable {
     /// This node's last two reports about the backend.
     private var told: (last: Int, before: Int) = (0, 0)
 
-    /// A limit without any report yet.
     package init() {}
 
-    /// Remembers a report.
-    ///
-    /// - Parameter inFlight: The number in flight from this node that the others were told.
+    /// Records the in-flight count that this node reported to its peers.
     package mutating func publish(_ inFlight: Int) {
         told = (inFlight, told.last)
     }
 
-    /// The most this node may have in flight.
+    /// This node's in-flight limit.
     ///
     /// - Parameters:
-    ///   - max: The most in flight from all nodes.
-    ///   - others: The sum of the last reports of all others.
-    ///   - nodes: How many living nodes share new work, this one included.
-    ///   - isKnown: Whether the others' counts are known; if not, every node keeps to an equal part.
-    /// - Returns: At least 0, and at least 1 if there is a free place.
+    ///   - max: The cluster-wide limit.
+    ///   - others: The sum of the peers' last reported counts.
+    ///   - nodes: The number of live nodes that accept new work, including this one.
+    ///   - isKnown: Whether the peers' counts are known. If not, each node gets an equal share.
+    /// - Returns: At least 0, and at least 1 if a slot is free.
     package func limit(max: Int, others: Int, nodes: Int, isKnown: Bool) -> Int {
         // Members that drain are not counted as nodes here, but still hold exchanges.
         guard nodes > 1 else { return Swift.max(0, max - others) }

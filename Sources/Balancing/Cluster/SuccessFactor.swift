@@ -1,11 +1,10 @@
-/// The part of its weight that a backend should keep, by how often it fails.
+/// A weight multiplier derived from a backend's success rate.
 ///
-/// A backend whose exchanges fail immediately always looks idle, so least connections would send it more and more. If a part `f`
-/// of its exchanges fails immediately, it is free for the next one that much sooner, and at equal counts it gets `1 / (1 - f)`
-/// times the work. So the factor is the success rate squared: once to compensate for that, and once more to send less work to a
-/// backend that fails.
+/// A backend that fails fast always looks idle, so least connections would favour it. If a fraction `f` of its
+/// exchanges fails immediately, it gets `1 / (1 - f)` times the work at equal counts. The factor is therefore the
+/// success rate squared: once to compensate, and once to penalize the failures.
 ///
-/// Fed every 250 ms; older outcomes count less, by a tenth each time. With little traffic it stays near 1.
+/// It is updated every 250 ms, and older outcomes decay by 10 % each time. With little traffic it stays near 1.
 package struct SuccessFactor: Sendable, Equatable {
     /// The smallest factor: enough work to notice that a backend recovers.
     package static let least: Float = 0.05
@@ -19,15 +18,9 @@ package struct SuccessFactor: Sendable, Equatable {
     private var successes: Float = 0
     private var failures: Float = 0
 
-    /// A backend of which nothing is known.
     package init() {}
 
-    /// Takes in what happened in the last 250 ms.
-    ///
-    /// - Parameters:
-    ///   - successes: Exchanges that the backend served.
-    ///   - failures: Exchanges that failed by its fault.
-    /// - Returns: Whether ``factor`` changed.
+    /// Records the successes and backend failures of the last 250 ms, and returns whether ``factor`` changed.
     @discardableResult
     package mutating func tick(successes: Int, failures: Int) -> Bool {
         let before = factor
@@ -36,7 +29,7 @@ package struct SuccessFactor: Sendable, Equatable {
         return factor != before
     }
 
-    /// 0.05 to 1, in steps of 0.05.
+    /// The multiplier, from 0.05 to 1 in steps of 0.05.
     package var factor: Float {
         let rate = (successes + Self.prior) / (successes + failures + Self.prior)
         return max(Self.least, (rate * rate / Self.step).rounded() * Self.step)

@@ -1,6 +1,6 @@
 import Base
 
-/// All backends of a table, eight at a time in the order of its ``TargetBoard``, to be scored by their targets.
+/// A table's backends in SIMD blocks of eight, in ``SharedTargets`` order, for scoring against their targets.
 struct TargetBlocks: Sendable {
     /// The most vectors that one pick examines: among 256 backends there is one as good as the best of a thousand.
     private static let windowMax = 32
@@ -18,7 +18,7 @@ struct TargetBlocks: Sendable {
     private let tiers: (near: Range<Int>, far: Range<Int>)
     private let hasLimits: Bool
 
-    /// The blocks of a table; none without a board.
+    /// Builds a table's blocks, or none without a board.
     init(gates: [Gate], board: TargetBoard?) {
         hasLimits = gates.contains { $0.limit != .max && $0.limit != 0 }
         let layout = board?.layout ?? TierLayout(isNear: [])
@@ -36,11 +36,11 @@ struct TargetBlocks: Sendable {
         }
     }
 
-    /// The configured index of the backend with the least `(in flight + tie) / target` of a tier, among those that have a
-    /// target and room and were not tried; nil without one.
+    /// Returns the configured index of the tier's backend with the lowest `(in flight + tie) / target`.
     ///
-    /// ``TieDraw`` makes the ties of `(rank + U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are only
-    /// drawn for the others. In a large tier one pick examines a window of adjacent blocks from a random position on.
+    /// Only untried backends with a target and spare capacity count. ``TieBreaker`` derives the tie value from `(rank +
+    /// U(0, 1)) / N`. Most blocks cannot win even with a draw of 0, so random numbers are drawn only for the rest. In a
+    /// large tier, a pick scans a window of adjacent blocks from a random offset.
     func least(inFar isFar: Bool, board: BoardReader, random: inout FastGenerator, tried: Tried) -> Int? {
         let numbers = isFar ? tiers.far : tiers.near
         var best = Best(bits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self))
@@ -92,9 +92,9 @@ struct TargetBlocks: Sendable {
         best = found
     }
 
-    /// Eight numbers above 0 and at most 1, of 16 bits each, from a pick's random bits and a block's.
+    /// Derives eight 16-bit uniform values in (0, 1] from a pick's random bits and a block's salt.
     ///
-    /// It takes two rounds of multiplication and shift until all equally loaded backends have the same chance.
+    /// Two multiply-shift rounds are needed to give equally loaded backends equal chances.
     @inline(__always)
     private static func uniform(_ bits: SIMD8<UInt16>, salt: SIMD8<UInt16>) -> SIMD8<Float> {
         var mixed = (bits ^ salt) &* 0x88B5
@@ -104,7 +104,7 @@ struct TargetBlocks: Sendable {
         return float(SIMD8<Int32>(truncatingIfNeeded: mixed) &+ 1) * 0x1p-16
     }
 
-    /// Converts whole numbers from 0 to 2^23 - 1 to floating point: they are put into the lowest bits of the number 2^23.
+    /// Converts integers from 0 to 2^23 - 1 to floating point: they are put into the lowest bits of the number 2^23.
     ///
     /// The standard library's conversion is a function call when it is used more than once.
     @inline(__always)

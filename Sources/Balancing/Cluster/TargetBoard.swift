@@ -1,17 +1,18 @@
 import Synchronization
 
-/// Targets and limits for the picks of one pool: written by one thread every few milliseconds, read by all event loops.
+/// The "board" of one pool's balancing targets and limits, written by one thread every few milliseconds and read by all
+/// event loops.
 ///
-/// It is shared memory, not a snapshot: a table of a thousand backends published two hundred times a second would cost
-/// more than the picks. Every number is an atomic of its own and access is relaxed; a reader may see some numbers of one
-/// refresh and some of the next, which does no more harm than to have come a moment later. Nothing allocates or waits.
+/// It is shared memory because publishing a snapshot of 1,000 backends 200 times a second would cost more than the
+/// picks. Values are relaxed atomics, so a reader may see a mix of two refreshes, which is harmless. Nothing allocates
+/// or blocks.
 ///
-/// The board outlives a ``PickTable`` as long as the pool has the same backends and zones; tables refer to it.
+/// The board outlives a ``PickTable`` while the pool's backends and zones are unchanged.
 package final class TargetBoard: Sendable {
     let layout: TierLayout
-    /// Reads the board, as loops do; valid as long as the board.
+    /// The reader that event loops use, valid for the board's lifetime.
     let reader: BoardReader
-    /// Blocks of ``BoardBlock/size`` words, after a block for the whole board.
+    /// A header block followed by the backend blocks, each of ``SharedTargetsBlock/size`` words.
     nonisolated(unsafe) private let words: UnsafeMutablePointer<Atomic<UInt64>>
     private let wordCount: Int
     nonisolated(unsafe) private let positions: UnsafeMutablePointer<Int32>
@@ -41,7 +42,7 @@ package final class TargetBoard: Sendable {
 
     package var count: Int { layout.positions.count }
 
-    /// The numbers of eight backends.
+    /// The values for one group of eight backends.
     func block(_ number: Int) -> BoardBlock { reader.block(number) }
 
     /// Sets whether picks follow the targets, and the number of nodes among which ties are drawn.
@@ -50,7 +51,7 @@ package final class TargetBoard: Sendable {
         words[0].store(isCoordinated ? 1 : 0, ordering: .relaxed)
     }
 
-    /// Sets the most that this node may have in flight at a backend; returns whether that is more than before.
+    /// Sets this node's in-flight limit for a backend and returns whether it rose.
     @discardableResult
     func write(limit: Int32, of index: Int) -> Bool {
         let position = layout.positions[index]
@@ -63,10 +64,10 @@ package final class TargetBoard: Sendable {
     }
 }
 
-/// What a table needs to read a ``TargetBoard``.
+/// An unowned view of ``SharedTargets``.
 ///
-/// Only pointers, so that no pick touches the board's reference count, which all loops share. The ``PickTable`` holds the
-/// board.
+/// It holds only pointers, so picks do not touch a reference count that all event loops share. The ``PickTable`` keeps
+/// the board alive.
 struct BoardReader: @unchecked Sendable {
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
     fileprivate let positions: UnsafeMutablePointer<Int32>
@@ -74,56 +75,56 @@ struct BoardReader: @unchecked Sendable {
     /// Whether picks follow the targets.
     var isCoordinated: Bool { words.pointee.load(ordering: .relaxed) != 0 }
 
-    /// The range of the random part of ties: 1 / living nodes.
+    /// The range of the random part of ties: 1 / live nodes.
     var jitter: Float { Float(bitPattern: UInt32(truncatingIfNeeded: words[1].load(ordering: .relaxed))) }
 
-    /// The numbers of eight backends.
+    /// The values for one group of eight backends.
     @inline(__always)
     func block(_ number: Int) -> BoardBlock {
         BoardBlock(words: words + BoardBlock.size * (1 + number))
     }
 
-    /// The most this node may have in flight at a backend.
+    /// This node's in-flight limit for a backend.
     func limit(_ index: Int) -> Int32 {
         let position = Int(positions[index])
         return block(position / 8).limits[position % 8]
     }
 
-    /// The estimate of what the others still have in flight there.
+    /// The peers' estimated in-flight count at a backend.
     func remaining(_ index: Int) -> Float {
         let position = Int(positions[index])
         return block(position / 8).remaining(position % 8)
     }
 }
 
-/// The numbers of eight backends on a ``TargetBoard``, two to a word.
+/// The values for eight backends, packed two per word.
 ///
-/// Only valid as long as its board.
+/// Valid only for the lifetime of its ``SharedTargets``.
 struct BoardBlock: @unchecked Sendable {
-    /// Words of a block: four for each kind of number.
+    /// The block size in words: four for each of the four vectors.
     static let size = 16
 
     fileprivate let words: UnsafeMutablePointer<Atomic<UInt64>>
 
-    /// 1 / target share; infinite for those that get nothing.
+    /// 1 / target share, or infinity for backends with no share.
     var reciprocals: SIMD8<Float> {
         @inline(__always)
         get { unsafeBitCast(load(0), to: SIMD8<Float>.self) }
     }
 
-    /// Where each backend's ties begin for this node: ``TieDraw/tie(_:)`` of rank / nodes.
+    /// This node's base tie value for each backend: ``TieBreaker/tie(_:)`` of rank / nodes.
     var ties: SIMD8<Float> {
         @inline(__always)
         get { unsafeBitCast(load(4), to: SIMD8<Float>.self) }
     }
 
-    /// The most in flight from this node.
+    /// This node's in-flight limits.
     var limits: SIMD8<Int32> {
         @inline(__always)
         get { unsafeBitCast(load(8), to: SIMD8<Int32>.self) }
     }
 
-    /// The estimate of what the others still have in flight there.
+    /// The peers' estimated in-flight count at the backend in a SIMD lane.
     func remaining(_ lane: Int) -> Float {
         unsafeBitCast(load(12), to: SIMD8<Float>.self)[lane]
     }
@@ -135,7 +136,7 @@ struct BoardBlock: @unchecked Sendable {
 
     @inline(__always)
     private func load(_ first: Int) -> SIMD4<UInt64> {
-        // Pairs of lanes lie in a word as they lie in a vector.
+        // Each word holds two lanes in vector order.
         SIMD4(
             words[first].load(ordering: .relaxed),
             words[first + 1].load(ordering: .relaxed),

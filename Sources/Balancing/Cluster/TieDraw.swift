@@ -1,14 +1,14 @@
-/// What is added to the requests in flight when backends are compared by `(in flight + tie) / target`: at least 0, less than 1.
+/// The tie value in [0, 1) used when backends are compared by `(in flight + tie) / target`.
 ///
-/// Of the backends at which a node has nothing in flight, each should win as often as its target says, for with few requests under
-/// way nearly all picks are among these. Exponentially distributed ties would do that exactly, but might be more than one request;
-/// evenly distributed ones let a light backend win only half as often as it should. The curve `u / (3 - 2u)` of an even `u` is within a few
-/// percent of what is right and costs one division. It rises with `u`, so among equal targets the order of the `u` decides.
+/// Under light load nearly all picks are among idle backends, which should win in proportion to their targets.
+/// Exponentially distributed ties would be exact but could exceed one request. Uniform ties let a low-weight backend
+/// win only half as often as it should. For uniform `u`, `u / (3 - 2u)` is accurate to a few percent and costs one
+/// division. It is monotonic, so among equal targets the order of `u` decides.
 enum TieDraw {
-    /// The tie for a number from 0 to 1.
+    /// Maps a uniform value from 0 to 1 to a tie value.
     static func tie(_ even: Float) -> Float { even / (3 - 2 * even) }
 
-    /// The tie for `even + added`, from the tie for `even`.
+    /// Computes the tie value for `u + added` from the one for `u`.
     @inline(__always)
     static func tie(from tie: SIMD8<Float>, adding added: SIMD8<Float>) -> SIMD8<Float> {
         let rise = added * (1 + 2 * tie)

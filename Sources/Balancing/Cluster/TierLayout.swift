@@ -5,14 +5,12 @@
 struct TierLayout: Sendable, Equatable {
     /// The position of each backend, by configured index.
     let positions: [Int]
-    /// The configured index at each position; -1 where none is.
+    /// The configured index at each position, or -1 for padding.
     let indices: [Int]
     /// The vectors of each tier: one or two ranges.
     let tiers: [Range<Int>]
 
-    /// A layout.
-    ///
-    /// - Parameter isNear: By configured index, whether the backend is of the first tier.
+    /// Creates a layout from whether each backend, in configured order, is in the near tier.
     init(isNear: [Bool]) {
         let near = isNear.indices.filter { isNear[$0] }
         let far = isNear.indices.filter { !isNear[$0] }
@@ -35,7 +33,7 @@ struct TierLayout: Sendable, Equatable {
 
     var vectorCount: Int { indices.count / 8 }
 
-    /// Numbers by configured index as vectors; 0 where there is no backend.
+    /// Packs values given in configured order into vectors, padding with 0.
     func vectors(_ values: [Float]) -> [SIMD8<Float>] {
         var vectors = [SIMD8<Float>](repeating: .zero, count: vectorCount)
         for (index, position) in positions.enumerated() where index < values.count {
@@ -44,9 +42,9 @@ struct TierLayout: Sendable, Equatable {
         return vectors
     }
 
-    /// Converts the vectors of another list of backends into vectors of this one.
+    /// Converts vectors from another layout.
     ///
-    /// `indices`: By configured index, the backend's index in the other list; nil for one that was not there, which gets 0.
+    /// `indices` gives each backend's index there, or nil for a new one, which gets 0.
     func vectors(_ values: [SIMD8<Float>], of other: TierLayout, indices: [Int?]) -> [SIMD8<Float>] {
         vectors(
             indices.map { place in

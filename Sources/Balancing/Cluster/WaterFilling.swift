@@ -17,21 +17,21 @@
 ///
 /// A value for each pool, and all of it by one thread; ``PoolCoordinator`` does so for a ``PickTable``.
 ///
-/// - **Assign, complete**: count what is in flight at each backend; tell how long each exchange was by
+/// - **Assign, complete**: count what is in flight at each backend; record the duration of each exchange with
 ///   ``recordHold(backend:seconds:count:)``.
 /// - **Publish**, every gossip interval: send ``publish(own:arrivals:now:)`` to all other members.
 /// - **Receive**: give what comes to ``receive(_:from:now:)``. What a report does not name is taken as unchanged.
-/// - **Members**: set the living members by ``setMembers(_:)``; the reports of all others are dropped.
+/// - **Members**: set the live members by ``setMembers(_:)``; the reports of all others are dropped.
 /// - **Refresh**, every 5 to 20 ms: ``refresh(own:now:)``, which makes new ``targets``.
 /// - **Pick** by the targets while ``isCoordinated``; otherwise by plain least connections on the node's own counts: with
-///   one living node, or when nobody else has reported for 3 s.
+///   one live node, or when nobody else has reported for 3 s.
 ///
 /// A refresh takes O(backends + members); a report O(backends); a change of members, and every 250 ms, O(backends *
 /// members), over dense vectors. Memory is bounded by members * backends * 4 bytes.
 package struct WaterFilling: Sendable {
     /// The constants that the algorithm was tuned with.
     package struct Constants: Sendable, Equatable {
-        /// A factor on what the others are expected to have sent since their last report.
+        /// The multiplier for the work that peers are estimated to have sent since their last report.
         package var unseenFactor: Float = 1.5
         /// Added to a report's age for that estimate; half a gossip interval by default.
         ///
@@ -40,7 +40,7 @@ package struct WaterFilling: Sendable {
         package var unseenLead = Duration.milliseconds(50)
         /// The work that is distributed in addition to what is in flight.
         package var spare: Float = 1
-        /// Between two updates of hold times.
+        /// The interval between hold time updates.
         package var holdInterval = Duration.milliseconds(250)
         /// The time over which arrival rates are smoothed.
         package var rateWindow = Duration.seconds(1)
@@ -52,7 +52,7 @@ package struct WaterFilling: Sendable {
 
     /// A node's report to the others about one pool.
     package struct Report: Sendable, Equatable {
-        /// What is in flight at one backend for the reporting node alone.
+        /// The reporting node's in-flight count at one backend.
         package struct Count: Sendable, Equatable {
             /// Configured index.
             package var backend: Int
@@ -84,7 +84,7 @@ package struct WaterFilling: Sendable {
     private var holds: HoldTimes
     private var holdsUpdatedAt: Duration?
     private var others: OtherMembers
-    /// R, as of `advancedAt`.
+    /// The peers' estimated in-flight counts (R), as of `advancedAt`.
     private var left: [SIMD8<Float>]
     private var advancedAt: Duration = .zero
     /// R + a and the targets, kept so that a refresh allocates nothing.
@@ -95,20 +95,20 @@ package struct WaterFilling: Sendable {
     private var order: MemberRanks
     private var turn: UInt64 = 0
 
-    /// Living members that share new work, this node included.
+    /// Live members that share new work, this node included.
     package private(set) var nodeCount = 1
-    /// This node's rank among them at each backend (``MemberRanks``), by configured index.
+    /// This node's rank at each backend (``MemberRanks``), by configured index.
     package private(set) var ranks: [Int]
-    /// Whether to follow the targets: there are other members, and at least one has reported its counts lately.
+    /// Whether to follow the targets: there are other members, and at least one has reported its counts recently.
     package private(set) var isCoordinated = false
 
-    /// A node that knows of no other.
+    /// Creates the state for a node with no known peers.
     ///
     /// - Parameters:
     ///   - node: The node's name, unique in the cluster.
-    ///   - backends: The backends' names in configured order.
-    ///   - isNear: Whether each is in the first tier, as of ``ZonePlan``; nil when zones play no part.
-    ///   - constants: Other numbers than the defaults, for an evaluation.
+    ///   - backends: The backend names in configured order.
+    ///   - isNear: Whether each backend is in the near tier (``ZonePlan``), or nil without zones.
+    ///   - constants: Tuning constants, overridden for evaluations.
     package init(node: String, backends: [String], isNear: [Bool]? = nil, constants: Constants = Constants()) {
         layout = TierLayout(isNear: isNear ?? backends.map { _ in true })
         self.constants = constants
@@ -128,17 +128,14 @@ package struct WaterFilling: Sendable {
 
     // MARK: Input
 
-    /// Sets the backends' effective weights.
+    /// Sets the weights in configured order, scaled for slow start and success rate.
     ///
-    /// - Parameter effective: By configured index: the weight times the share of it (slow start, success), 0 for a backend
-    ///   that takes no new work.
+    /// Zero means no new work.
     package mutating func setWeights(_ effective: [Float]) {
         weights = layout.vectors(effective)
     }
 
-    /// Sets which members are alive; reports of others are dropped.
-    ///
-    /// - Parameter members: All living members, with or without this node.
+    /// Sets the live members, with or without this node, and drops all other members' reports.
     package mutating func setMembers(_ members: [Member]) {
         let living = members.filter { $0.name != node }
         others.keep(living)
@@ -149,10 +146,12 @@ package struct WaterFilling: Sendable {
         recount()
     }
 
-    /// The most comparisons that a turn may take; with more members and backends chance evens out the work by itself.
+    /// The most comparisons that a rotation may cost.
+    ///
+    /// In larger setups, randomness alone evens out the load.
     private static let turnCostMax = 4_096
 
-    /// Gives the members another order at each backend if a new turn has begun; returns whether the ranks have changed.
+    /// Recomputes the ranks if a new rotation has begun, and returns whether it did.
     mutating func rotateRanks(wallClockMilliseconds: UInt64) -> Bool {
         let number = wallClockMilliseconds / MemberRanks.turnMilliseconds(meanHoldSeconds: holds.mean)
         guard number != turn, nodeCount > 1, order.cost <= Self.turnCostMax else { return false }
@@ -161,11 +160,9 @@ package struct WaterFilling: Sendable {
         return true
     }
 
-    /// Takes over what was known about a former list of the pool's backends; ``setMembers(_:)`` has to follow.
+    /// Inherits the state for a previous backend list.
     ///
-    /// - Parameters:
-    ///   - old: The value for the former list.
-    ///   - indices: By configured index, the backend's index there; nil for one that is new.
+    /// Must be followed by ``setMembers(_:)``. `indices` gives each backend's previous index, or nil if it is new.
     package mutating func takeOver(from old: WaterFilling, indices: [Int?]) {
         let layout = self.layout
         func carry(_ values: [SIMD8<Float>]) -> [SIMD8<Float>] {
@@ -177,43 +174,25 @@ package struct WaterFilling: Sendable {
         (rate, publishedAt) = (old.rate, old.publishedAt)
     }
 
-    /// Drops the reports of a member that has restarted, so that it holds nothing.
-    ///
-    /// - Parameter member: Its name.
+    /// Drops the reports of a member that has restarted.
     package mutating func forget(_ member: String) {
         others.forget(member)
         recount()
     }
 
-    /// Takes in another member's report; ignored if it is not a living member.
-    ///
-    /// - Parameters:
-    ///   - report: The report.
-    ///   - member: Its name.
-    ///   - now: When it came.
+    /// Applies a member's report, ignoring it unless the member is live.
     package mutating func receive(_ report: Report, from member: String, now: Duration) {
         advance(to: now)
         others.receive(report, from: member, now: now, layout: layout, rates: holds.rates, left: &left)
     }
 
-    /// Takes in exchanges of this node that ended.
-    ///
-    /// - Parameters:
-    ///   - backend: Configured index.
-    ///   - seconds: How long they were in flight, all together.
-    ///   - count: How many; 0 is ignored.
+    /// Records `count` completed local exchanges, with a total duration of `seconds`, at a backend's configured index.
     package mutating func recordHold(backend: Int, seconds: Double, count: Int = 1) {
         guard count > 0 else { return }
         holds.record(layout.positions[backend], seconds: Float(max(0, seconds)), count: count)
     }
 
-    /// Makes the report for the others.
-    ///
-    /// - Parameters:
-    ///   - own: What is in flight at each backend for this node, by configured index.
-    ///   - arrivals: Picks since the last report.
-    ///   - now: The time.
-    /// - Returns: A report that contains every backend.
+    /// Builds a report on every backend from the local in-flight counts and the picks since the last report.
     package mutating func publish(own: [Int], arrivals: Int, now: Duration) -> Report {
         if let last = publishedAt, now > last {
             let seconds = (now - last) / .seconds(1)
@@ -227,11 +206,7 @@ package struct WaterFilling: Sendable {
 
     // MARK: Results
 
-    /// Computes the targets again.
-    ///
-    /// - Parameters:
-    ///   - own: What is in flight at each backend for this node, by configured index.
-    ///   - now: The time.
+    /// Recomputes the targets from the local in-flight counts, given in configured order.
     package mutating func refresh(own: [Int], now: Duration) {
         advance(to: now)
         if let last = holdsUpdatedAt, now - last < constants.holdInterval {
@@ -258,37 +233,35 @@ package struct WaterFilling: Sendable {
             let level = WaterLevel.level(mass: mass, held: filled, weights: weights, vectors: vectors)
             for number in vectors {
                 let part = (weights[number] * level - filled[number]) / mass
-                // Minus zero must not stay either: its reciprocal would be the best score of all.
+                // Negative zero must be replaced too, since its reciprocal would be the best possible score.
                 shares[number] = part.replacing(with: 0, where: .!(part .> 0))
             }
         }
     }
 
-    /// How much of the next request counts at each backend, by how many requests each has on the average.
+    /// The fraction of the next request to count at each backend, given the mean in-flight count.
     ///
-    /// All of it where that is much, since heavy backends serve it sooner; nothing where it is little, since light ones would get none.
+    /// It is 1 under heavy load, since high-weight backends serve the request sooner, and 0 under light load, where
+    /// low-weight backends would otherwise starve.
     static func nextRequest(at load: Float) -> Float { min(1, max(0, (load - 3) / 2)) }
 
     /// The share of this node's work that each backend should get, by configured index; they sum to 1 in each tier.
     package var targets: [Float] { layout.positions.map { shares[$0 / 8][$0 % 8] } }
 
-    /// The estimate of what the others still have in flight, by configured index.
+    /// The peers' estimated in-flight counts, by configured index.
     package var remaining: [Float] { layout.positions.map { left[$0 / 8][$0 % 8] } }
 
-    /// The others' counts at a backend as last reported.
-    ///
-    /// - Parameter backend: Configured index.
-    /// - Returns: Their sum.
+    /// The sum of the peers' last reported counts at a backend's configured index.
     package func reported(_ backend: Int) -> Int {
         let position = layout.positions[backend]
         return Int(others.sums[position / 8][position % 8])
     }
 
     var targetVectors: [SIMD8<Float>] { shares }
-    /// The estimate of what the others still have in flight, by position.
+    /// The peers' estimated in-flight counts, by position.
     var leftVectors: [SIMD8<Float>] { left }
 
-    /// Reduces the estimate of what the others still have in flight by the time that has passed.
+    /// Decays the peers' estimated in-flight counts by the elapsed time.
     private mutating func advance(to now: Duration) {
         let seconds = Float((now - advancedAt) / .seconds(1))
         advancedAt = max(now, advancedAt)
@@ -296,7 +269,7 @@ package struct WaterFilling: Sendable {
         for number in left.indices { left[number] *= exponential(holds.rates[number] * -seconds) }
     }
 
-    /// Computes that estimate again from the reported counts, so that rounding errors do not add up.
+    /// Recomputes the peers' estimate from their reports, so that rounding errors do not accumulate.
     private mutating func recount() {
         for number in left.indices { left[number] = .zero }
         others.add(to: &left, rates: holds.rates, now: advancedAt)

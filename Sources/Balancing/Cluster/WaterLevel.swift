@@ -3,17 +3,17 @@
 /// A backend of weight `w` that holds `h` is a vessel of width `w` filled to `h / w`. The mass fills the lowest vessels to
 /// one level; those that stand above it get nothing.
 enum WaterLevel {
-    /// The level at which the parts `max(0, weight * level - held)` sum to `mass`.
+    /// Finds the level at which `max(0, weight * level - held)` sums to `mass`.
     ///
-    /// Michelot's projection (1986): with a set of vessels the level follows by one division; those above it leave the set
-    /// and the level falls, until none leaves. Few rounds are needed, each over whole vectors.
+    /// Uses Michelot's projection (1986): compute the level for a set of vessels, remove those above it, and repeat
+    /// until none is removed. This takes few rounds, each over whole vectors.
     ///
     /// - Parameters:
-    ///   - mass: What is poured, above 0.
-    ///   - held: What each holds, at least 0.
-    ///   - weights: At least 0 each; those of 0 get nothing.
-    ///   - vectors: Which of the vectors to look at.
-    /// - Returns: The level; 0 when nobody has a weight.
+    ///   - mass: The positive amount of work to distribute.
+    ///   - held: The non-negative existing load of each backend.
+    ///   - weights: The non-negative weights. A weight of 0 gets nothing.
+    ///   - vectors: The range of vectors to consider.
+    /// - Returns: The level, or 0 if all weights are 0.
     static func level(
         mass: Float,
         held: [SIMD8<Float>],

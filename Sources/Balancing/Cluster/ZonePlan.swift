@@ -1,19 +1,16 @@
-/// How much of a node's work stays with the backends of its own zone, the near tier, and how much goes to the others.
+/// Splits a node's traffic between backends in its own zone (the near tier) and the rest (the far tier).
 ///
-/// As Envoy's locality priorities with an overprovisioning factor of 1.4: the near tier takes everything as long as at
-/// least 1 / 1.4 = 71 % of its weight is usable; below that it takes 1.4 times what is usable, and the rest goes to the
-/// far tier in proportion to the weights there. What makes a tier less usable is a backend that is down, ejected or
-/// draining, or that gets only a share of its weight. Where no backend of the chosen tier has room, the other one serves.
+/// This follows Envoy's priorities with an overprovisioning factor of 1.4. The near tier takes all traffic while at
+/// least 1 / 1.4 = 71 % of its weight is usable. Below that it takes 1.4 times its usable share, and the rest goes to
+/// the far tier by weight. Backends that are down, ejected, draining or at reduced weight lower the usable share. If
+/// the chosen tier is full, the other one serves.
 package struct ZonePlan: Sendable, Equatable {
     /// How much of the near tier's lost weight its remaining backends make up for before the far tier helps.
     package static let overprovisioning: Float = 1.4
 
-    /// Whether each backend is of the near tier, by configured index; all of them where zones play no part.
+    /// Returns ``PickTable/Backend/isNear`` for each backend zone.
     ///
-    /// - Parameters:
-    ///   - zones: The backends' zones in configured order; nil and the empty string for none.
-    ///   - own: The node's zone; nil or empty when it has none.
-    /// - Returns: The values for ``PickTable/Backend/isNear``.
+    /// All are near if the node's zone is nil, empty or has no backend.
     package static func isNear(zones: [String?], own: String?) -> [Bool] {
         guard let own, !own.isEmpty, zones.contains(own) else { return zones.map { _ in true } }
         return zones.map { $0 == own }
@@ -22,9 +19,7 @@ package struct ZonePlan: Sendable, Equatable {
     /// The share of requests that are offered to the near tier first, 0 to 1.
     package let nearShare: Float
 
-    /// A plan for the backends as they are.
-    ///
-    /// - Parameter backends: All backends of the pool.
+    /// Computes the split from the current state of all backends.
     package init(_ backends: [PickTable.Backend]) {
         var (total, usable): (Float, Float) = (0, 0)
         var hasFar = false

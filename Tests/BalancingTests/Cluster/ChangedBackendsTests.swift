@@ -3,7 +3,7 @@ import Testing
 
 @testable import Balancing
 
-/// A pool of a cluster whose list of backends changes, and members that do not know the same one.
+/// A clustered pool whose backend list changes or differs between members.
 @Suite struct ChangedBackendsTests {
     private let members = ["a", "b", "c"].map { WaterFilling.Member(name: $0) }
 
@@ -21,14 +21,14 @@ import Testing
         _ = old.publish(now: .seconds(1))
         for _ in 0..<4 { loads[1].increment() }
         old.refresh(now: .seconds(1))
-        // The first goes, another comes before the one that stays.
+        // Replace the first backend and keep the second.
         let after = [backend("z", loads[2], max: 9), backend("y", loads[1], max: 9)]
         var new = PoolCoordinator(node: "a", backends: after)
         new.takeOver(from: old, indices: [nil, 1], members: members, now: .seconds(1))
         #expect(new.policy.isCoordinated && new.policy.nodeCount == 3)
         #expect([new.policy.reported(0), new.policy.reported(1)] == [0, 10])
         #expect(new.policy.remaining == [0, 10])
-        // The four picks since the last report are told with the next one, and no more.
+        // The next report counts exactly the four picks since the last one.
         let rate = new.publish(now: .seconds(2)).report.arrivalRate
         #expect(rate == 4)
     }
@@ -60,7 +60,7 @@ import Testing
             #expect(load.inFlight <= max)
             reports += 1
             let now = Duration.milliseconds(100 * reports)
-            // The others have the pool, and nothing in flight there that this node knows.
+            // The peers have the pool but report no backend that this node knows.
             for member in ["b", "c"] { pool.receive(.init(counts: []), from: member, now: now) }
             _ = pool.publish(now: now)
             pool.refresh(now: now)

@@ -39,7 +39,7 @@ import Testing
                 node.backends[index].isUsable && !tried.contains(index)
                     && inFlight[index] < Int(node.coordinator.board.reader.limit(index))
             }
-            // From a draw of 0 to a draw of 1.
+            // The score for a tie-breaking draw from 0 to 1.
             func score(_ index: Int, draw: Float) -> Float {
                 (Float(inFlight[index]) + TieDraw.tie((Float(ranks[index]) + draw) / 3)) / targets[index]
             }
@@ -61,7 +61,7 @@ import Testing
         let alone = node(backends(weights), nodes: 1, seed: seed)
         let plain = TestPool(.leastConnections, weights: weights)
         plain.random = alone.random
-        // It has had company, and what that told must not linger.
+        // A former peer's reports must not linger.
         alone.setMembers(["node-0", "node-1"])
         alone.receive(report(weights.map { 20 * $0 % 7 }, rate: 100), from: "node-1", at: 0)
         alone.refresh(at: 0)
@@ -97,7 +97,7 @@ import Testing
         let weights = [1, 2, 3, 4]
         let node = node(backends(weights))
         for now in 0..<200 {
-            // The other node does as this one.
+            // The peer mirrors this node's load.
             node.receive(report(node.inFlight), from: "node-1", at: now)
             node.refresh(at: now)
             for _ in 0..<5 { node.pick() }
@@ -124,7 +124,8 @@ import Testing
         #expect(node.coordinator.policy.targets.map { $0 > 0 } == [false, true, false, true])
         #expect(node.acquire(tried: [1, 3]) != .full)
         while node.acquire(tried: [0, 2]) != .full {}
-        // Four of eight places at each of those that the other node leaves alone; three of eight and a half of the others.
+        // This node gets four of the eight slots at each backend that the peer does not use, and half of the free slots
+        // elsewhere.
         #expect(node.inFlight[1] == 4 && node.inFlight[3] == 4)
         while node.acquire() != .full {}
         #expect(node.inFlight == [1, 4, 2, 4])
@@ -133,14 +134,14 @@ import Testing
 
     @Test(arguments: [1, 2, 3, 7, 8, 9, 16, 17, 40, 100, 600]) func equals_have_equal_chances(count: Int) {
         let node = node(backends(Array(repeating: 1, count: count)), nodes: 1)
-        // Without company there are no ranks, so that all are equal; with a report there are targets.
+        // Without peers there are no ranks, so all backends are equal. A report enables the targets.
         node.setMembers(["node-0", "node-1"])
         node.receive(report(Array(repeating: 0, count: count)), from: "node-1", at: 0)
         node.refresh(at: 0)
         let ranks = node.coordinator.policy.ranks
         let first = ranks.indices.filter { ranks[$0] == (ranks.contains(0) ? 0 : 1) }
         let counts = node.counts(picks: 500 * first.count)
-        // Five standard deviations, among those that go first; nobody else.
+        // Allow five standard deviations among the first-ranked backends. The rest get nothing.
         for index in counts.indices {
             if count > 256 {
                 #expect(counts[index] < 700)
@@ -153,7 +154,7 @@ import Testing
     @Test func each_node_begins_where_the_others_do_not() {
         let nodes = SimulatedNode.cluster(4, .leastConnections, backends(Array(repeating: 1, count: 40)))
         nodes.exchangeReports(at: 0)
-        // Ten each: nobody goes where another goes first as long as it can go first elsewhere.
+        // With ten picks each, a node uses backends where it ranks first as long as any are free.
         for node in nodes {
             for _ in 0..<node.coordinator.policy.ranks.count(where: { $0 == 0 }) { node.pick() }
         }
@@ -198,7 +199,7 @@ import Testing
         while nodes[0].acquire() != .full {}
         while nodes[1].acquire() != .full {}
         #expect(nodes.inFlight == [10, 10, 10])
-        // Alone, the other takes over what the first held.
+        // Once alone, the second node takes over the first one's share.
         nodes[1].setMembers(["node-1"])
         nodes[1].refresh(at: 500)
         while nodes[1].acquire() != .full {}

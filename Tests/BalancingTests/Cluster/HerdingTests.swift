@@ -3,20 +3,20 @@ import Base
 import Testing
 
 @Suite struct HerdingTests {
-    /// How nodes choose.
+    /// The balancing strategy.
     enum Way {
-        /// By the cluster's targets.
+        /// Uses the cluster's targets.
         case waterFilling
-        /// The least of own counts and the others' last reports.
+        /// Least connections on the sum of local and reported counts.
         case sum
-        /// Each by its own counts.
+        /// Least connections on local counts only.
         case own
     }
 
     /// How uneven the load is when each node reports every 100 ms: the requests of the fullest backend, divided by the mean, on
     /// average over time.
     ///
-    /// Requests come at random, ten a millisecond at random nodes, and hold their backend for 40 ms on the average.
+    /// Requests come at random, ten a millisecond at random nodes, and hold their backend for 40 ms on average.
     ///
     /// `spacing`: Milliseconds between one node's reports and the next node's; 0 when all report at once.
     static func unevenness(_ way: Way, nodes count: Int, spacing: Int, seed: UInt64) -> Double {

@@ -2,10 +2,12 @@ import Balancing
 import Base
 import Testing
 
-/// Weights hold also while each node has only a request or two under way.
+/// Weights also apply when each node has only one or two requests in flight.
 @Suite struct LittleLoadTests {
-    /// The part of all requests that each backend gets when each client of each node asks, gets its answer after `hold` milliseconds
-    /// and pauses for as long on the average; nodes report every 100 ms.
+    /// Each backend's share of requests when clients wait `hold` milliseconds for a response and pause as long on
+    /// average.
+    ///
+    /// Nodes report every 100 ms.
     static func shares(
         weights: [Int],
         nodes count: Int,

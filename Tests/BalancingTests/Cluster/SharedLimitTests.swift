@@ -8,17 +8,16 @@ import Testing
         #expect(SharedLimit().limit(max: 100, others: 130, nodes: 1, isKnown: true) == 0)
     }
 
-    /// How far the nodes of one run went beyond a limit together, in exchanges, and how much of it they used.
+    /// A run's combined overshoot of the limit, in exchanges, and its utilization.
     struct Outcome {
         var most = 0
         var mean = 0.0
         var used = 0.0
     }
 
-    /// Half a second in which everyone asks for more than the backend may serve, half a second in which nobody does, and so
-    /// on for two seconds.
+    /// Alternates half a second of overload with half a second of no load, for two seconds.
     ///
-    /// Each node tells the others every 100 ms, at a time of its own, and packets take 1 to 3 ms.
+    /// Each node reports every 100 ms at its own phase, and packets take 1 to 3 ms.
     static func run(nodes count: Int, max: Int, hold: Int, seed: UInt64, lossPercent: Int = 0) -> Outcome {
         let nodes = SimulatedNode.cluster(count, .leastConnections, [backend("only", maxConnections: max)], seed: seed)
         var random = FastGenerator(seed: seed)

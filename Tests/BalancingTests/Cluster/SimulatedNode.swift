@@ -1,9 +1,9 @@
 import Balancing
 import Base
 
-/// A node of a cluster under test: the counters and the table of its event loops, and what it knows of the others.
+/// A simulated cluster node with its counters, pick table and peer reports.
 ///
-/// Time passes in whole milliseconds.
+/// Time advances in whole milliseconds.
 final class SimulatedNode {
     let name: String
     private(set) var backends: [PickTable.Backend]
@@ -17,7 +17,7 @@ final class SimulatedNode {
         _ backends: [PickTable.Backend],
         seed: UInt64 = 1
     ) {
-        // Every node counts for itself.
+        // Each node has separate counters.
         let backends = backends.map { backend in
             var own = backend
             own.load = BackendLoad()
@@ -30,7 +30,7 @@ final class SimulatedNode {
         random = FastGenerator(seed: seed)
     }
 
-    /// Nodes `a`, `b` and so on over the same backends, each of which knows that the others live.
+    /// Creates nodes that share the same backends and know each other as live.
     static func cluster(
         _ count: Int,
         _ algorithm: BalancingAlgorithm,

@@ -23,7 +23,8 @@ import Testing
         policy.setWeights([1, 1, 2])
         policy.receive(report([3, 0, 1]), from: "b", now: .zero)
         policy.refresh(own: [2, 1, 0], now: .zero)
-        // 4 to pour over 3, 0 and 1 in vessels of width 1, 1 and 2: (4 + 0 + 1) / 3 is level, below the first.
+        // Distribute 4 over loads 3, 0 and 1 with weights 1, 1 and 2. The level (4 + 0 + 1) / 3 is below the first
+        // load.
         let level: Float = 5 / 3
         #expect(policy.targets == [0, level / 4, (2 * level - 1) / 4])
     }
@@ -162,10 +163,10 @@ import Testing
         }
         policy.refresh(own: [0, 0], now: .zero)
         policy.receive(report([100, 100]), from: "b", now: .zero)
-        // In steps, as it happens, and not all at once.
+        // Advance in small steps, as in production.
         for step in 1...20 { policy.refresh(own: [0, 0], now: .milliseconds(step)) }
         let (fast, slow) = (policy.remaining[0], policy.remaining[1])
-        // Five exchanges of the pool's mean, some 0.5 s, among the 2,000 of 0.01 s make that 0.0112 s.
+        // The prior of five exchanges at the pool mean (about 0.5 s) raises 2,000 samples of 0.01 s to 0.0112 s.
         #expect(abs(fast - 16.9) < 0.3)
         #expect(abs(slow - 98) < 0.5)
     }
@@ -176,7 +177,7 @@ import Testing
         policy.receive(report([100, 0], rate: 1000), from: "b", now: .zero)
         policy.refresh(own: [0, 0], now: .zero)
         #expect(policy.targets == [0, 1])
-        // Of the 100 some 37 are left, and some 95 more of theirs are in flight by now, somewhere.
+        // About 37 of the 100 remain, and the peer has about 95 unreported requests in flight.
         policy.refresh(own: [0, 0], now: .milliseconds(100))
         #expect(policy.targets[0] > 0.3)
     }
@@ -211,7 +212,7 @@ import Testing
         for backend in backends.indices {
             #expect(Set(ranks.map { $0[backend] }) == [0, 1, 2, 3, 4])
         }
-        // Everyone goes first as often as the others: five standard deviations of 7.
+        // Each node ranks first equally often, within five standard deviations of 7.
         for own in ranks { #expect(abs(own.count { $0 == 0 } - 60) < 35) }
     }
 

@@ -5,7 +5,7 @@ import Testing
 @Suite struct ZoneTests {
     private static let byLoadOrTurn: [BalancingAlgorithm] = [.roundRobin, .leastConnections, .random]
 
-    /// So many backends in the node's zone, so many elsewhere, interleaved as far as they go.
+    /// Near and far backends, interleaved as far as possible.
     private func backends(near: Int, far: Int, usableNear: Int? = nil, max: Int? = nil) -> [PickTable.Backend] {
         let near = (0..<near).map { number in
             var near = backend("near-\(number)", maxConnections: max)
@@ -42,7 +42,7 @@ import Testing
     @Test(arguments: byLoadOrTurn, [1, 3, 5, 7])
     func the_rest_spills_over_in_exact_proportion(algorithm: BalancingAlgorithm, usable: Int) {
         let pool = TestPool(algorithm, backends(near: 10, far: 5, usableNear: usable))
-        // 1.4 times the usable part, in any row of requests.
+        // The near tier gets 1.4 times its usable share over any run of requests.
         for picks in [10, 100, 1000] {
             let expected = min(Double(picks), 1.4 * Double(usable) / 10 * Double(picks))
             #expect(abs(Double(nearPart(pool, picks: picks)) - expected) <= 1)
@@ -106,7 +106,7 @@ import Testing
         let nodes = SimulatedNode.cluster(2, .leastConnections, backends(near: 10, far: 5, usableNear: 5))
         let node = nodes[0]
         let far = node.backends.indices.filter { !node.backends[$0].isNear }
-        // The other node has much to do at one far backend, and at all near ones.
+        // The peer has high load at one far backend and at all near ones.
         let counts = node.backends.indices.map { index in
             WaterFilling.Report.Count(backend: index, inFlight: index == far[0] || node.backends[index].isNear ? 40 : 0)
         }

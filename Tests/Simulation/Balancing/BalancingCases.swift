@@ -34,7 +34,7 @@ extension BalancingScenario {
             make("10 nodes, one backend 3 x slow") { $0.hasSlowBackend = true },
         ]
 
-    /// The cases that stand first in the table.
+    /// The cases listed first in the table.
     static let headline = [
         make("3 nodes") { $0.nodes = 3 },
         make("10 nodes") { $0.nodes = 10 },
@@ -47,9 +47,9 @@ extension BalancingScenario {
         make("10 nodes, backends with one worker") { $0.workers = 1 },
     ]
 
-    /// Short cases in which policies differ much.
+    /// Short cases in which the policies differ widely.
     ///
-    /// In the last one requests outlive several reports, so that the others' counts matter most.
+    /// In the last one, requests outlast several reports, so the peers' counts matter most.
     static let small = [
         make("10 nodes") { $0.shorten() },
         make("10 nodes, backends with one worker") {
@@ -73,7 +73,7 @@ extension BalancingScenario {
         },
     ]
 
-    /// Cases with an event, in which the three seconds after the event are measured, in many runs.
+    /// Cases that measure the three seconds after an event, over many runs.
     static let happenings = [
         make("a backend joins, 10 nodes") { $0.wait(for: .join, load: 0.9) },
         make("a backend joins, 50 nodes, load 0.5") {

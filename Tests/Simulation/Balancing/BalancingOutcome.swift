@@ -18,11 +18,7 @@ struct BalancingOutcome {
         refused += 1
     }
 
-    /// Records the requests at each backend at one moment.
-    ///
-    /// - Parameters:
-    ///   - counts: Requests at each backend.
-    ///   - weights: Of the backends; those without weight do not count.
+    /// Samples the in-flight counts, ignoring backends with weight 0.
     mutating func sample(counts: [Int], weights: [Int]) {
         var (most, sum, weight) = (0.0, 0, 0)
         for backend in counts.indices where weights[backend] > 0 {
@@ -44,13 +40,12 @@ struct BalancingOutcome {
         peak = 0
     }
 
-    /// How uneven the load was: the highest number of requests in flight for a backend's weight, divided by the mean, on average
-    /// over time.
+    /// The load imbalance: the time average of the highest in-flight count per weight, divided by the mean.
     var spread: Double {
         samples > 0 ? spreadSum / Double(samples) : 1
     }
 
-    /// The response time that 99 of 100 requests do not exceed.
+    /// The 99th percentile response time.
     var p99: Double {
         let sorted = responses.sorted()
         guard !sorted.isEmpty else { return 0 }

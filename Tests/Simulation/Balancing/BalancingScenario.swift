@@ -36,7 +36,7 @@ struct BalancingScenario: Sendable {
     var discipline = Discipline.firstInFirstOut
     var serviceTime = ServiceTime.exponential
     var meanService = 0.020
-    /// Arrivals as a share of what all backends can serve.
+    /// The arrival rate as a fraction of total backend capacity.
     var load = 0.9
     /// Whether weights, and workers with them, go from 1 to 10 instead of being equal.
     var isWeighted = false
@@ -44,7 +44,7 @@ struct BalancingScenario: Sendable {
     var hasSlowBackend = false
     /// The shares of the traffic that the nodes get; nil for equal shares.
     var shares: [Double]?
-    /// Chance of a packet to be lost.
+    /// The packet loss probability.
     var loss = 0.0
     var gossipInterval = 0.1
     var refreshInterval = 0.005
@@ -53,7 +53,7 @@ struct BalancingScenario: Sendable {
     var happensAt = 5.0
     /// When the others learn of a node's death.
     var deathIsKnownAfter = 1.5
-    /// The time from which on requests are measured.
+    /// The time at which measurement starts.
     var warmUp = 5.0
     /// The approximate number of measured requests.
     var requests = 200_000
@@ -61,7 +61,6 @@ struct BalancingScenario: Sendable {
     var runs = 1
     var seed: UInt64 = 1
 
-    /// The backends' weights.
     var weights: [Int] {
         (0..<backends).map { isWeighted ? 1 + $0 % 10 : 1 }
     }

@@ -19,14 +19,14 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     private var events = TimedEvents()
     private var flights: [Flight] = []
     private var free: [UInt32] = []
-    /// The last few packets of each node, those still under way among them.
+    /// Each node's most recent packets, including those in transit.
     private var packets: [[PublishedLoad]]
     private var sent: [Int]
     /// Random numbers for the policies and the network; the traffic has a source of its own.
     private var random: FastGenerator
     private var outcome: BalancingOutcome
 
-    /// Packets of a node that are kept; many more than can be under way at a time.
+    /// The number of packets retained per node, far more than can be in transit.
     private static var packetsKept: Int { 4 }
     private static var delayMean: Double { 0.0005 }
 
@@ -47,13 +47,9 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         random = FastGenerator(seed: seed &+ 0x9E37)
     }
 
-    /// Runs a scenario as often as it says.
+    /// Runs a scenario `scenario.runs` times and returns the combined measurements.
     ///
-    /// - Parameters:
-    ///   - scenario: What to run.
-    ///   - members: How many nodes there are: the scenario's, or one through which all requests go.
-    ///   - policy: Makes the policy of a node.
-    /// - Returns: What was measured in all runs together.
+    /// `members` is the scenario's node count, or 1 for a central balancer. `policy` creates each node's policy.
     static func run(_ scenario: BalancingScenario, members: Int, policy: (Int) -> Policy) -> BalancingOutcome {
         var outcome = BalancingOutcome()
         for run in 0..<scenario.runs {

@@ -33,7 +33,7 @@ struct ComparisonTable {
         rows.append(row)
     }
 
-    /// Two lines that head the table.
+    /// The table's two header lines.
     static var head: String {
         "| case | " + columns.map(\.title).joined(separator: " | ") + " |\n"
             + "|---" + columns.map { _ in "|---" }.joined() + "|"
@@ -48,7 +48,7 @@ struct ComparisonTable {
         return "| \(row.name) | " + cells.joined(separator: " | ") + " |"
     }
 
-    /// Two lines on all cases: the geometric mean and the worst of the ratios.
+    /// Two summary rows: the geometric mean and the worst ratio.
     var summary: String {
         let means = Self.columns.map { Self.decimal(geometricMean($0)) }
         let worst = Self.columns.map { policy in Self.decimal(ratios(policy).max() ?? 0) }

@@ -10,7 +10,7 @@ import Testing
 struct EvaluationTests {
     private static let isFull = getenv("APUS_EVALUATION").map { strcmp($0, "full") == 0 } ?? false
 
-    @Test("water filling comes nearer to a perfect central balancer than sums, draws and one's own counts do")
+    @Test("water filling is closer to a perfect central balancer than the baseline policies")
     func small() throws {
         var table = ComparisonTable()
         print(ComparisonTable.head)
@@ -21,8 +21,7 @@ struct EvaluationTests {
             let (ratio, spread) = (try #require(row.ratios[.waterFilled]), try #require(row.spreads[.waterFilled]))
             #expect(ratio < (row.ratios[.local] ?? 0), "\(scenario.name)")
             if scenario.meanService > scenario.gossipInterval {
-                // Requests that take longer than the time between two reports are in all counts, so that the sum of these is not
-                // bad either.
+                // Requests that outlast the report interval appear in all counts, so the naive sum does well too.
                 #expect(ratio < 1.13, "\(scenario.name)")
                 continue
             }
@@ -41,7 +40,7 @@ struct EvaluationTests {
         #expect(mean - 1 < 0.5 * (table.geometricMean(.local) - 1))
     }
 
-    @Test("a backend that joins empty is filled without a rush")
+    @Test("a new, idle backend does not cause herding")
     func join() throws {
         var scenario = try #require(BalancingScenario.happenings.first)
         (scenario.runs, scenario.workers, scenario.requests) = (2, 1, 1500)

@@ -27,7 +27,7 @@ struct QueueingTheoryTests {
         #expect(isNear(EvaluatedPolicy.central.run(scenario).meanResponse, 0.020 + 0.596 * 0.025))
     }
 
-    @Test("processor sharing does not mind the distribution of service")
+    @Test("processor sharing is insensitive to the service time distribution")
     func processorSharing() {
         let scenario = Self.one {
             ($0.workers, $0.load) = (1, 0.6)
@@ -37,7 +37,7 @@ struct QueueingTheoryTests {
         #expect(isNear(EvaluatedPolicy.central.run(scenario).meanResponse, 0.020 / 0.4))
     }
 
-    @Test("a run can be repeated")
+    @Test("runs are deterministic")
     func repeats() {
         var scenario = BalancingScenario(name: "short", nodes: 3, backends: 4)
         (scenario.warmUp, scenario.requests, scenario.loss) = (1, 500, 0.1)

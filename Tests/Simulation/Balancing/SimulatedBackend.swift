@@ -3,7 +3,7 @@ struct SimulatedBackend {
     /// The time at which the next request ends.
     struct Ending {
         var time: Double
-        /// The request that ends; under processor sharing a number that is outdated once another request arrives or ends.
+        /// The completing request or, under processor sharing, a version that any arrival or completion invalidates.
         var detail: UInt32
     }
 
@@ -14,10 +14,10 @@ struct SimulatedBackend {
     /// Requests at the backend, waiting ones included.
     private(set) var count = 0
 
-    // First in, first out: those that wait, from `head` on.
+    // FIFO: the queued requests, starting at `head`.
     private var waiting: [(request: UInt32, work: Double)] = []
     private var head = 0
-    // Processor sharing: work that each request has been given since the start, and what each needs to end.
+    // Processor sharing: the cumulative service per request, and the value at which each request completes.
     private var given = 0.0
     private var updated = 0.0
     private var sharing: [(request: UInt32, endsAt: Double)] = []
@@ -45,9 +45,9 @@ struct SimulatedBackend {
         }
     }
 
-    /// Ends the request whose time has come.
+    /// Completes the request that is due.
     ///
-    /// - Returns: The request that ended, if the plan still held, and what ends next.
+    /// Returns it, unless the event is stale, along with the next completion.
     mutating func end(_ detail: UInt32, at now: Double) -> (ended: UInt32?, next: Ending?) {
         switch discipline {
         case .firstInFirstOut:

@@ -1,4 +1,4 @@
-/// What is to happen on the virtual clock, soonest first; a binary heap.
+/// A min-heap of events ordered by virtual time.
 struct TimedEvents {
     enum Kind: UInt8 {
         case arrival, service, publish, packet, refresh, sample, happening, happeningKnown, happeningOver
@@ -6,7 +6,7 @@ struct TimedEvents {
 
     struct Event {
         var time: Double
-        /// Order of insertion, which decides between equal times.
+        /// The insertion order, which breaks ties between equal times.
         var number: UInt32
         var kind: Kind
         /// A backend or a node.

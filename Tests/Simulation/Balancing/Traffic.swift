@@ -4,10 +4,10 @@ import Base
 /// The requests of a run, the same for every policy that is given the same scenario and seed.
 struct Traffic {
     struct Request {
-        /// When it comes in.
+        /// The arrival time.
         var time: Double
         var node: Int
-        /// Seconds of a worker.
+        /// The service time in seconds.
         var work: Double
     }
 
@@ -16,7 +16,7 @@ struct Traffic {
     private let rate: Double
     private let meanService: Double
     private let serviceTime: BalancingScenario.ServiceTime
-    /// Shares up to and including each node.
+    /// The cumulative traffic share of each node.
     private var cumulative: [Double]
     private var random: FastGenerator
     private var now = 0.0
@@ -29,7 +29,9 @@ struct Traffic {
         random = FastGenerator(seed: seed)
     }
 
-    /// The next request; each draws as often as every other, so that runs do not drift apart.
+    /// Generates the next request.
+    ///
+    /// Each uses the same number of random draws, so runs stay comparable.
     mutating func next() -> Request {
         now += random.exponential(mean: 1 / (rate * factor))
         let draw = random.unit()

@@ -8,11 +8,6 @@ struct WaterFilledPolicy: DispatchPolicy {
     private var coordinator: PoolCoordinator
     private let loads: [BackendLoad]
 
-    /// A node with nothing in flight.
-    ///
-    /// - Parameters:
-    ///   - member: The node's number.
-    ///   - weights: The backends' weights.
     init(member: Int, weights: [Int]) {
         let loads = weights.map { _ in BackendLoad() }
         let backends = weights.indices.map { index in

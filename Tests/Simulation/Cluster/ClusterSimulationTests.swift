@@ -1,13 +1,12 @@
 import Testing
 
-/// The gossip of whole clusters, in scenarios that are made from seeds; ``Judge`` has the conditions that must hold.
+/// Simulates gossip in whole clusters with seeded scenarios, checked by ``InvariantChecker``.
 ///
-/// A failure names its seed; `APUS_SIMULATION_SEED=123 swift test --filter ClusterSimulation` replays it, with a longer
-/// trace. `APUS_SIMULATION_SEEDS=20000` runs more seeds than the test suite has the time for, `APUS_SIMULATION_FIRST=20001`
-/// others.
+/// A failure prints its seed. `APUS_SIMULATION_SEED=123 swift test --filter ClusterSimulation` replays it with a longer
+/// trace. `APUS_SIMULATION_SEEDS=20000` runs more seeds, and `APUS_SIMULATION_FIRST=20001` sets the first one.
 @Suite("A cluster on a virtual clock and network", .serialized)
 struct ClusterSimulationTests {
-    @Test("whatever happens, the cluster agrees in time, and does nobody wrong")
+    @Test("random scenarios converge in time and violate no invariant")
     func generated() async {
         let seeds = SeedRunner.seeds(usually: 1_000)
         let (figures, failures) = await SeedRunner.run(seeds) { ScenarioGenerator.scenario(seed: $0) }
@@ -27,7 +26,7 @@ struct ClusterSimulationTests {
         print("figure: \(scenario.name):", figures.summary)
     }
 
-    @Test("a seed decides everything")
+    @Test("the same seed gives the same run")
     func sameSeedSameRun() {
         for seed: UInt64 in [3, 4, 5] {
             let first = ClusterSimulation(ScenarioGenerator.scenario(seed: seed)).run()

@@ -2,7 +2,7 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// Runs scenarios of many seeds on a few threads of their own, so that the tests that run meanwhile are not kept waiting.
+/// Runs scenarios for many seeds on dedicated threads, so that concurrent tests are not starved.
 enum SeedRunner {
     private static let threads = 2
 
@@ -10,7 +10,7 @@ enum SeedRunner {
     static let replayed: UInt64? = number("APUS_SIMULATION_SEED")
     /// How many seeds to run instead of the usual number, from the environment: `APUS_SIMULATION_SEEDS=20000`.
     private static let count = number("APUS_SIMULATION_SEEDS")
-    /// The first of them, from the environment: `APUS_SIMULATION_FIRST=10001`.
+    /// The first seed, from the environment: `APUS_SIMULATION_FIRST=10001`.
     private static let first = number("APUS_SIMULATION_FIRST") ?? 1
 
     private static func number(_ name: String) -> UInt64? {
@@ -20,7 +20,7 @@ enum SeedRunner {
     /// The seeds to run: the one to replay, or as many as the environment says, or else the usual number.
     static func seeds(usually count: UInt64) -> [UInt64] { self.seeds(self.count ?? count) }
 
-    /// The seeds to run: the one to replay, or so many from the first on.
+    /// The seed to replay, or `count` consecutive seeds.
     static func seeds(_ count: UInt64) -> [UInt64] {
         replayed.map { [$0] } ?? (0..<max(1, count)).map { first &+ $0 }
     }
@@ -31,12 +31,7 @@ enum SeedRunner {
         var failures: [String] = []
     }
 
-    /// Runs the scenarios of seeds, until there are a few failures.
-    ///
-    /// - Parameters:
-    ///   - seeds: The seeds.
-    ///   - scenario: The scenario of a seed.
-    /// - Returns: What was measured in all, and what was wrong in some.
+    /// Runs each seed's scenario, stopping after a few failures, and returns the combined statistics and the failures.
     static func run(
         _ seeds: [UInt64],
         _ scenario: @escaping @Sendable (UInt64) -> ClusterScenario
@@ -66,14 +61,14 @@ enum SeedRunner {
         return seeds[results.next]
     }
 
-    /// What was wrong, how to see it again, and what led to it.
+    /// Formats a violation with its replay command and trace.
     private static func explain(_ violation: String, _ scenario: ClusterScenario) -> String {
         let again = ClusterSimulation(scenario, isTraced: true).run()
         let trace = replayed == nil ? again.trace?.end ?? "" : again.trace?.text ?? ""
         return """
             \(violation)
             \(scenario.summary)
-            To see it again: APUS_SIMULATION_SEED=\(scenario.seed) swift test --filter Simulation
+            To reproduce: APUS_SIMULATION_SEED=\(scenario.seed) swift test --filter Simulation
             \(trace)
             """
     }

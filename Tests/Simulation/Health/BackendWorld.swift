@@ -2,10 +2,9 @@ import Base
 
 @testable import Gossip
 
-/// The true state of the backends, and which hosts reach them: nodes of a simulated cluster only learn this by checks and
-/// requests.
+/// The ground truth of backend health and reachability, which simulated nodes learn only through checks and requests.
 struct BackendWorld: Sendable {
-    /// A backend's place in the configuration.
+    /// A backend's pool and index.
     struct Place: Hashable, Sendable, CustomStringConvertible {
         var pool: Int
         var backend: Int
@@ -13,26 +12,28 @@ struct BackendWorld: Sendable {
         var description: String { "backend \(backend) of pool \(pool)" }
     }
 
-    /// The answer to a check or a request.
+    /// The response to a check or a request.
     enum Answer: Sendable {
-        /// The answer of a healthy backend, at once.
+        /// An immediate healthy response.
         case good
         /// An error or a refused connection, at once.
         case bad
-        /// No answer, so that the check or the request reaches its timeout.
+        /// No response, so that the check or the request reaches its timeout.
         case none
     }
 
-    /// A fault that changes the answers which some hosts get from some backends.
+    /// A fault that changes the responses which some hosts get from some backends.
     struct Fault: Sendable {
-        /// The number by which it is ended.
+        /// The ID used to end the fault.
         var number = 0
         /// The affected hosts; nil for all.
         var hosts: Set<Int>?
         /// The affected backends; nil for all.
         var places: Set<Place>?
         var answer = Answer.bad
-        /// Whether it affects requests too, and not only checks as a wrong port in `health_check` does.
+        /// Whether requests are affected too.
+        ///
+        /// A wrong `health_check` port affects only checks.
         var isForRequests = true
         /// The share of checks and requests that it affects.
         var share = 1.0
@@ -51,7 +52,7 @@ struct BackendWorld: Sendable {
         places = pools.indices.flatMap { pool in (0..<pools[pool]).map { Place(pool: pool, backend: $0) } }
     }
 
-    /// The answer that a host gets.
+    /// The response that a host gets.
     func answer(_ place: Place, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Answer {
         for fault in faults where fault.concerns(host, place) && (isCheck || fault.isForRequests) {
             if fault.share >= 1 || random.fraction() < fault.share { return fault.answer }
@@ -59,27 +60,27 @@ struct BackendWorld: Sendable {
         return .good
     }
 
-    /// Whether a host gets good answers, but for those that get lost.
+    /// Whether a host gets healthy responses, apart from random loss.
     func isGood(_ host: Int, _ place: Place) -> Bool {
         !faults.contains { $0.share >= 1 && $0.concerns(host, place) }
     }
 
-    /// Whether requests of a host reach a backend, all of them.
+    /// Whether all of a host's requests reach a backend.
     func reaches(_ host: Int, _ place: Place) -> Bool {
         !faults.contains { $0.isForRequests && $0.concerns(host, place) }
     }
 
-    /// Whether a host gets nothing at all of a backend.
+    /// Whether a backend is completely unreachable from a host.
     func isCut(_ host: Int, _ place: Place) -> Bool {
         faults.contains { $0.isForRequests && $0.share >= 1 && $0.concerns(host, place) }
     }
 
-    /// Whether nobody gets anything of a backend.
+    /// Whether a backend is unreachable from every host.
     func isDead(_ place: Place) -> Bool {
         faults.contains { $0.hosts == nil && $0.isForRequests && $0.share >= 1 && $0.places?.contains(place) ?? true }
     }
 
-    /// Whether a host gets good answers to all that it asks.
+    /// Whether all of a host's checks and requests succeed.
     func isSteady(_ host: Int, _ place: Place) -> Bool {
         !faults.contains { $0.concerns(host, place) }
     }

@@ -7,16 +7,16 @@ final class CheckedBackend {
     let place: BackendWorld.Place
     let key: BackendKey
     var verdict: any SimulatedVerdict
-    /// When time alone changes the verdict; nil for never.
+    /// When the health state next needs a timer tick, if ever.
     var nextEvent: Duration?
-    /// The node's own checks, while it makes some.
+    /// The node's local checks, while they are running.
     var checks: SimulatedChecks?
-    /// What its own checks added up to when it ended them; nil before that.
+    /// The state of the local checks when they last stopped.
     var lastFound: CheckHistory.State?
     /// When the verdict changed last.
     var changedAt = Duration.zero
     let streak = FailureStreak()
-    /// The checks of a node that is in no cluster, at this node's place.
+    /// The checks that a standalone node on the same host would run, as a baseline.
     var alone: SimulatedChecks
 
     init(_ place: BackendWorld.Place, verdict: any SimulatedVerdict, alone: SimulatedChecks) {
@@ -27,7 +27,7 @@ final class CheckedBackend {
         self.alone = alone
     }
 
-    /// Tells the verdict whether requests have succeeded since the last time.
+    /// Reports any successful requests since the last call.
     func noteServed(_ now: Duration) {
         if streak.takeSuccess() { verdict.served(now: now) }
     }
@@ -36,14 +36,14 @@ final class CheckedBackend {
 /// The state of a backend at a node, and the state that it would have without a cluster.
 struct HealthOutcome: Equatable {
     var state: CheckHistory.State
-    /// Since when.
+    /// When the state last changed.
     var since: Duration
     var isChecking: Bool
-    /// Whether requests go there.
+    /// Whether the backend receives requests.
     var isUsed: Bool
-    /// Whether its own checks are reason enough to have it down: those that it makes, or else the last ones.
+    /// Whether the current or most recent local checks mark the backend down.
     var isOwnDown: Bool
-    /// What a node in no cluster has of it, by checks of its own from the same host, and since when.
+    /// The state that a standalone node on the same host has, and since when.
     var alone: CheckHistory.State
     var aloneSince: Duration
 }

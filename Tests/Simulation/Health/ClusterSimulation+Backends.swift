@@ -4,7 +4,7 @@ import Health
 @testable import Gossip
 
 extension ClusterSimulation {
-    /// Between two looks at what is due.
+    /// The polling interval for due checks and requests.
     private static let backendStep: Int64 = 50_000
 
     /// A process begins to use the backends.
@@ -20,7 +20,7 @@ extension ClusterSimulation {
         queue.add(.backends(process), at: now + Int64(random.below(Int(Self.backendStep))))
     }
 
-    /// Checks and requests of a process that are due happen, and are judged.
+    /// Runs a process's due checks and requests and verifies the invariants.
     func useBackends(_ process: SimulatedProcess) {
         guard let backends, let health = process.health else { return }
         let time = Duration.microseconds(now)
@@ -30,7 +30,7 @@ extension ClusterSimulation {
         queue.add(.backends(process), at: now + Self.backendStep)
     }
 
-    /// Writes into the trace which backends a node has in another state than at its last look.
+    /// Traces the backends whose state changed since the last step.
     private func logChanges(of health: SimulatedHealth, _ identity: MemberIdentity) {
         let outcomes = health.outcomes
         for (index, place) in (backends?.world.places ?? []).enumerated() {
@@ -40,15 +40,15 @@ extension ClusterSimulation {
         health.traced = outcomes
     }
 
-    /// Whether every backend is up everywhere, and no cluster makes more checks of one than those of three checkers.
+    /// Whether every backend is up on all nodes and has at most three checkers per cluster.
     var isCalm: Bool {
         let processes = hosts.compactMap(\.running)
         guard let places = backends?.world.places else { return true }
         return places.indices.allSatisfy { index in
             let isUp = processes.allSatisfy { $0.health?.outcomes[index].state == .up }
-            // Who lost its name to another node is no member: it hears of no checks, and relies on its own.
+            // A node that lost its name is not a member, so it gets no reports and checks on its own.
             let checking = processes.filter { $0.isMember && $0.health?.outcomes[index].isChecking ?? false }
-            // Nodes whose seeds are all gone when they begin are a cluster of their own.
+            // Nodes that start while all their seeds are down form a separate cluster.
             let most = processes.lazy.filter(\.isMember).map { process in
                 let known = Set((process.view?.living ?? []).map(\.identity))
                 return checking.count { known.contains($0.identity) }

@@ -2,13 +2,13 @@ import Base
 
 @testable import Gossip
 
-/// Makes random scenarios of faults of backends, of the ways to them, and of their checks.
+/// Generates random scenarios with backend, network and health check faults.
 struct HealthScenarioGenerator {
     private var random: SeededGenerator
     private var scenario: ClusterScenario
     private var health = HealthSettings()
     private var up: Set<Int> = []
-    /// Hosts on which nothing has begun yet.
+    /// Hosts that have not started a process yet.
     private var fresh: [Int] = []
     private var faults = 0
 
@@ -94,7 +94,7 @@ struct HealthScenarioGenerator {
         pass(0...14)
     }
 
-    /// A file with another port, path or host for its checks has reached some nodes, or they have no name servers.
+    /// Breaks health checks on some nodes, as a wrong port, path or host or a DNS outage would.
     private mutating func breakCheck() {
         let places = random.below(2) == 0 ? nil : somePlaces
         let hosts = some(of: up.sorted())

@@ -8,12 +8,12 @@ struct HealthSettings: Sendable {
     var timeout = Duration.milliseconds(300)
     var healthyThreshold = 1
     var unhealthyThreshold = 3
-    /// Requests in a row that fail before a node looks at the backend.
+    /// The number of consecutive failed requests that triggers a check.
     var failuresMax = 5
-    /// Hosts on which the release before this one runs.
+    /// The hosts that run the previous release.
     var formerHosts: Set<Int> = []
 
-    /// A history that begins with a state.
+    /// Creates a check history in the given state.
     func history(_ state: CheckHistory.State) -> CheckHistory {
         CheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
     }
@@ -23,6 +23,6 @@ struct HealthSettings: Sendable {
     /// The longest time from the end of one check to that of the next.
     var longestRound: Duration { interval * (1 + CheckSchedule.jitter) + timeout }
 
-    /// The longest time in which a node by itself finds out that a backend is dead: a check may just have succeeded.
+    /// The worst-case time for a standalone node to detect a dead backend, when a check has just passed.
     var window: Duration { longestRound * Double(unhealthyThreshold) }
 }

@@ -10,7 +10,7 @@ import Testing
 /// `APUS_SIMULATION_FIRST` others. `Integration/check-long.sh` runs 10,000.
 @Suite("The health of backends in a cluster on a virtual clock", .serialized)
 struct HealthSimulationTests {
-    @Test("no node is worse off than by itself, and nobody uses the dead")
+    @Test("no node does worse than it would standalone, and dead backends are not used")
     func generated() async {
         let (figures, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 200)) {
             HealthScenarioGenerator.scenario(seed: $0)
@@ -20,13 +20,13 @@ struct HealthSimulationTests {
         print("figure: simulated health: \(figures.runs) runs, dead backends out after \(deaths)")
     }
 
-    @Test("checks that get lost cost no node the last backend that serves it")
+    @Test("lost checks never remove a node's last working backend")
     func lostChecks() async {
         let (_, failures) = await SeedRunner.run(SeedRunner.seeds(usually: 50)) { Self.lostChecks(seed: $0) }
         for failure in failures { Issue.record("\(failure)") }
     }
 
-    @Test("a backend that nobody reaches is out as soon as by the majority's word")
+    @Test("a dead backend is removed as fast as under majority voting")
     func deaths() async {
         var times: [[Int64]] = []
         for isFormer in [false, true] {

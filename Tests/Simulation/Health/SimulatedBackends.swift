@@ -2,23 +2,23 @@ import Health
 
 @testable import Gossip
 
-/// The backends of a simulated cluster, and the judge of what nodes make of them.
+/// The backends of a simulated cluster, and the invariants on how nodes treat them.
 ///
-/// What must hold on each node of this release:
+/// On each node of this release:
 ///
-/// - A pool that the node could serve alone, it serves.
-/// - A backend that it reaches it uses, soon at the latest.
-/// - A backend that nobody reaches is out as soon as a single node finds out, and one that it cannot reach itself soon after.
+/// - A pool that a standalone node could serve is served.
+/// - A reachable backend is used within a bounded time.
+/// - A dead backend is removed as fast as on a standalone node, and one that only this node cannot reach soon after.
 final class SimulatedBackends {
-    /// The history of the way from a host to a backend.
+    /// The reachability history from one host to one backend.
     private struct Route {
-        /// Since when the host gets good answers, but for those that get lost; nil while it does not.
+        /// Since when responses have been healthy apart from random loss, or nil.
         var goodSince: Duration? = .zero
-        /// Since when all its checks get good answers; nil while some do not.
+        /// Since when all checks have succeeded, or nil.
         var steadySince: Duration? = .zero
-        /// Since when all its requests do; nil while some do not.
+        /// Since when all requests have succeeded, or nil.
         var openSince: Duration? = .zero
-        /// Since when the host gets nothing at all; nil while it does.
+        /// Since when the backend has been completely unreachable, or nil.
         var cutSince: Duration?
     }
 
@@ -32,13 +32,13 @@ final class SimulatedBackends {
     /// The time in which a node checks a backend that all others have down.
     private let trust: Duration
     private(set) var world: BackendWorld
-    /// By host and backend.
+    /// The reachability history, indexed by host and backend.
     private var routes: [[Route]]
-    /// By backend, since when nobody reaches it; nil while somebody does.
+    /// When each backend became unreachable from all hosts, or nil.
     private var deadSince: [Duration?]
     /// The hosts that have stopped using a dead backend, by backend.
     private var isOut: [Set<Int>]
-    /// How long it took until nodes had dead backends out, in microseconds.
+    /// How long nodes took to remove dead backends, in microseconds.
     private(set) var deaths: [Int64] = []
 
     init(_ settings: HealthSettings, hostCount: Int) {
@@ -69,7 +69,7 @@ final class SimulatedBackends {
         }
     }
 
-    /// Notes which dead backends a node has out by now.
+    /// Records the dead backends that a node has removed.
     private func measure(_ health: SimulatedHealth, _ outcomes: [HealthOutcome], now: Duration) {
         for (index, outcome) in outcomes.enumerated() where outcome.state == .down {
             guard let dead = deadSince[index], health.awakeSince < dead,
@@ -79,11 +79,9 @@ final class SimulatedBackends {
         }
     }
 
-    // MARK: What must hold
+    // MARK: Invariants
 
-    /// Checks the states of backends at a node.
-    ///
-    /// - Returns: What it does wrong; nil when nothing is.
+    /// Returns the first invariant violation in a node's backend states, if any.
     func fault(of health: SimulatedHealth, now: Duration) -> String? {
         let outcomes = health.outcomes
         measure(health, outcomes, now: now)
@@ -103,7 +101,7 @@ final class SimulatedBackends {
         return nil
     }
 
-    /// What the node alone would use has to be used.
+    /// A backend that a standalone node would use must be used.
     private func faultOfUse(
         _ outcome: HealthOutcome,
         _ route: Route,
@@ -112,9 +110,9 @@ final class SimulatedBackends {
         isPoolServed: () -> Bool
     ) -> String? {
         guard outcome.state != .up, outcome.alone == .up, let open = route.openSince else { return nil }
-        // While checks fail or get lost, this node's own thresholds may be reached when those of a node alone are not: each
-        // makes checks of its own, and a node alone is as likely to lose one. It is so too when the node has left the checks to
-        // others since: they look as often as it would, and their first success makes it look again.
+        // While checks are flaky, this node may reach its threshold when the standalone baseline does not, since their
+        // checks fail independently. That also holds after it delegates checking: peers check as often, and their first
+        // success triggers a local check.
         let isSteady = route.steadySince.map { now - $0 > recovery } ?? false
         if !isSteady, outcome.isOwnDown { return nil }
         let since = now - max(open, outcome.aloneSince, awakeSince)
@@ -126,7 +124,7 @@ final class SimulatedBackends {
         return unused > trust ? "is not used, which a node alone would do for \(unused)" : nil
     }
 
-    /// What the node cannot reach has to go.
+    /// A backend that the node cannot reach must be removed.
     private func faultOfDeath(
         _ outcome: HealthOutcome,
         _ route: Route,

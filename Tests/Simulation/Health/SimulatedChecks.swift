@@ -3,20 +3,16 @@ import Health
 
 @testable import Gossip
 
-/// The checks that one node makes of one backend: real schedule and thresholds, answers of the simulated world.
+/// One node's checks of one backend, with the real schedule and thresholds and simulated responses.
 struct SimulatedChecks {
     private let settings: HealthSettings
     private(set) var history: CheckHistory
     private var due: Duration?
     private var underWay: (endsAt: Duration, isSuccess: Bool)?
-    /// When the latest changes of the state were.
+    /// When the state last changed.
     private(set) var changedAt = Duration.zero
 
-    /// - Parameters:
-    ///   - settings: Their interval, timeout and thresholds.
-    ///   - state: Where the thresholds begin.
-    ///   - now: When they begin.
-    ///   - random: The source of jitter.
+    /// Starts checking from the given state after a random delay.
     init(_ settings: HealthSettings, state: CheckHistory.State, now: Duration, using random: inout SeededGenerator) {
         self.settings = settings
         history = settings.history(state)
@@ -24,7 +20,7 @@ struct SimulatedChecks {
         due = now + CheckSchedule(interval: settings.interval).firstDelay(using: &random)
     }
 
-    /// Checks now unless that is under way.
+    /// Schedules an immediate check unless one is running.
     mutating func checkNow(_ now: Duration) {
         if underWay == nil { due = now }
     }
@@ -37,13 +33,9 @@ struct SimulatedChecks {
         self.due = min(due, now + delay)
     }
 
-    /// What happens up to now.
+    /// Advances to `now` and returns whether a check completed.
     ///
-    /// - Parameters:
-    ///   - now: The time.
-    ///   - random: The source of jitter.
-    ///   - ask: Asks the backend; called when a check begins.
-    /// - Returns: Whether a check ended.
+    /// Calls `ask` for the response when a check starts.
     mutating func pass(
         _ now: Duration,
         using random: inout SeededGenerator,

@@ -3,16 +3,16 @@ import Health
 
 @testable import Gossip
 
-/// The states of backends at one node, by the real verdicts and in the way of the data plane.
+/// One node's backend health, using the real health logic as the data plane does.
 final class SimulatedHealth {
     let host: Int
-    /// Whether it goes by the rule of this release.
+    /// Whether the node runs this release's rule.
     let isPresent: Bool
-    /// Since when it has not stood still.
+    /// When the node started or last resumed from a pause.
     private(set) var awakeSince: Duration
     private let settings: HealthSettings
     private let pools: [[CheckedBackend]]
-    /// All of them, in the order of ``BackendWorld/places``.
+    /// All backends, in the order of ``BackendGroundTruth/places``.
     private let backends: [CheckedBackend]
     private let own: String
     private var members: [String]
@@ -20,7 +20,7 @@ final class SimulatedHealth {
     private var turns: [Int]
     private var reviewAt = Duration.zero
     private var passedAt: Duration
-    /// What the trace says of each backend.
+    /// The last traced outcome of each backend.
     var traced: [HealthOutcome] = []
 
     init(_ settings: HealthSettings, own: String, host: Int, now: Duration, using random: inout SeededGenerator) {
@@ -47,7 +47,7 @@ final class SimulatedHealth {
         assign(now: now, using: &random)
     }
 
-    /// What it has of each backend, in the order of ``BackendWorld/places``.
+    /// The current outcome of each backend, in the order of ``BackendGroundTruth/places``.
     var outcomes: [HealthOutcome] {
         var outcomes: [HealthOutcome] = []
         outcomes.reserveCapacity(backends.count)
@@ -71,9 +71,9 @@ final class SimulatedHealth {
         return outcomes
     }
 
-    // MARK: What members say
+    // MARK: Gossip
 
-    /// Who lives, and may check.
+    /// Reassigns checkers among the live, non-draining members.
     func apply(_ view: ClusterView, now: Duration, using random: inout SeededGenerator) {
         let able = view.living.filter { !$0.facts.isDraining }.map(\.identity.name)
         guard able != members else { return }
@@ -112,7 +112,7 @@ final class SimulatedHealth {
         }
     }
 
-    /// What this node says.
+    /// This node's health reports.
     func opinions(now: Duration) -> [Opinion] {
         backends.compactMap { backend in
             backend.verdict.ownObservation(now: now).map {
@@ -129,7 +129,7 @@ final class SimulatedHealth {
 
     // MARK: Time
 
-    /// Lets checks, requests and timers happen that are due.
+    /// Runs the checks, requests and timers that are due.
     func pass(_ now: Duration, _ world: BackendWorld, using random: inout SeededGenerator) {
         if now - passedAt > .milliseconds(500) { awakeSince = now }
         passedAt = now
@@ -163,8 +163,7 @@ final class SimulatedHealth {
         assign(now: now, using: &random)
     }
 
-    /// Sends a request to the next of a pool's backends that take work: those that are up; where there are none, those that
-    /// only others took out.
+    /// Sends a request to the pool's next up backend or, if there is none, to one that only peers marked down.
     private func request(_ pool: Int, _ now: Duration, _ world: BackendWorld, _ random: inout SeededGenerator) {
         let backends = pools[pool]
         let isOut = isOut(backends)
@@ -181,7 +180,6 @@ final class SimulatedHealth {
         }
     }
 
-    /// Whether nothing of a pool is up.
     private func isOut(_ pool: [CheckedBackend]) -> Bool { !pool.contains { $0.verdict.state == .up } }
 
     private func take(

@@ -6,32 +6,24 @@ import Base
 /// The evaluation drives a policy with a virtual clock and a virtual network. Times are seconds on that clock; backends
 /// and members are numbered from 0.
 protocol DispatchPolicy {
-    /// Chooses a backend for one request and counts it as in flight there.
+    /// Picks a backend and increments its in-flight count.
     ///
-    /// - Parameters:
-    ///   - random: The node's generator.
-    ///   - now: Seconds.
-    /// - Returns: The backend; nil if none has a weight.
+    /// Returns nil if all weights are 0.
     mutating func pick(random: inout FastGenerator, at now: Double) -> Int?
 
-    /// Ends a request.
-    ///
-    /// - Parameters:
-    ///   - backend: The backend that served it.
-    ///   - hold: Seconds it was in flight.
-    ///   - now: Seconds.
+    /// Completes a request that was in flight for `hold` seconds.
     mutating func complete(_ backend: Int, hold: Double, at now: Double)
 
     /// Returns the report that the node sends to all others, once every gossip interval.
     mutating func publish(at now: Double) -> PublishedLoad
 
-    /// Takes in what another member published.
+    /// Applies another member's report.
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double)
 
-    /// Does what is too expensive for every pick, every few milliseconds.
+    /// Runs periodic work, every few milliseconds, that is too expensive for each pick.
     mutating func refresh(at now: Double)
 
-    /// Sets the members that are alive now, this node included; whatever was known of others is forgotten.
+    /// Sets the live members, including this node, and drops the reports of all others.
     mutating func setMembers(_ living: [Int], at now: Double)
 
     /// Sets the backends' weights; 0 for one that is down or has not joined yet.
@@ -40,8 +32,8 @@ protocol DispatchPolicy {
 
 /// What a node publishes about its own load.
 struct PublishedLoad: Sendable {
-    /// Its own requests in flight at each backend.
+    /// The node's in-flight count at each backend.
     var inFlight: [Int]
-    /// Its requests a second, smoothed.
+    /// The node's smoothed requests per second.
     var arrivalRate: Double
 }

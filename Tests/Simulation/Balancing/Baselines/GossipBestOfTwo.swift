@@ -12,9 +12,6 @@ struct GossipBestOfTwo: Sendable {
     private var table: AliasTable
     private var usable: [Int]
 
-    /// A node with nothing in flight.
-    ///
-    /// - Parameter weights: The backends' weights.
     init(weights: [Int]) {
         board = CountBoard(backends: weights.count)
         self.weights = weights
@@ -24,7 +21,6 @@ struct GossipBestOfTwo: Sendable {
 }
 
 extension GossipBestOfTwo: DispatchPolicy {
-    /// Chooses a backend for one request and counts it as in flight; nil when there is none.
     mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
         guard !table.isEmpty else { return nil }
         let first = usable[table.draw(random.next())]
@@ -32,30 +28,24 @@ extension GossipBestOfTwo: DispatchPolicy {
         return board.assign(board.isLessLoaded(second, than: first, weights: weights) ? second : first)
     }
 
-    /// A request at a backend has ended.
     mutating func complete(_ backend: Int, hold: Double, at now: Double) {
         board.complete(backend)
     }
 
-    /// Returns this node's report for the others.
     mutating func publish(at now: Double) -> PublishedLoad {
         PublishedLoad(inFlight: board.own, arrivalRate: 0)
     }
 
-    /// Takes in another node's report.
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
         board.receive(load.inFlight, from: member)
     }
 
-    /// Updates what depends on the time.
     mutating func refresh(at now: Double) {}
 
-    /// Sets which nodes are alive.
     mutating func setMembers(_ living: [Int], at now: Double) {
         board.keep(living)
     }
 
-    /// Sets the backends' weights.
     mutating func setWeights(_ weights: [Int], at now: Double) {
         self.weights = weights
         usable = weights.indices.filter { weights[$0] > 0 }

@@ -28,11 +28,9 @@ struct StochasticCoordination: Sendable {
     private var hold = 0.0
     private var holds: [Double]
 
-    /// A node with nothing in flight.
+    /// Creates an idle node.
     ///
-    /// - Parameters:
-    ///   - weights: The backends' weights.
-    ///   - interval: Seconds between two reports of a node.
+    /// `interval` is the number of seconds between its reports.
     init(weights: [Int], interval: Double) {
         self.weights = weights
         self.interval = interval
@@ -90,7 +88,6 @@ struct StochasticCoordination: Sendable {
 }
 
 extension StochasticCoordination: DispatchPolicy {
-    /// Chooses a backend for one request and counts it as in flight; nil when there is none.
     mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
         let draw = Double(random.next() &>> 11) * 0x1p-53 * (cumulative.last ?? 0)
         guard let backend = cumulative.firstIndex(where: { draw < $0 }) else { return nil }
@@ -99,7 +96,6 @@ extension StochasticCoordination: DispatchPolicy {
         return backend
     }
 
-    /// A request at a backend has ended.
     mutating func complete(_ backend: Int, hold: Double, at now: Double) {
         own[backend] -= 1
         self.hold += 0.01 * (hold - self.hold)
@@ -107,29 +103,24 @@ extension StochasticCoordination: DispatchPolicy {
         holds[backend] += 0.05 * (hold - holds[backend])
     }
 
-    /// Returns this node's report for the others.
     mutating func publish(at now: Double) -> PublishedLoad {
         arrivalRate += min(1, interval) * (Double(arrivals) / interval - arrivalRate)
         arrivals = 0
         return PublishedLoad(inFlight: own, arrivalRate: arrivalRate)
     }
 
-    /// Takes in another node's report.
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
         told[member] = Told(load: load, at: now)
     }
 
-    /// Updates what depends on the time.
     mutating func refresh(at now: Double) {
         computeChances(at: now)
     }
 
-    /// Sets which nodes are alive.
     mutating func setMembers(_ living: [Int], at now: Double) {
         told = told.filter { living.contains($0.key) }
     }
 
-    /// Sets the backends' weights.
     mutating func setWeights(_ weights: [Int], at now: Double) {
         self.weights = weights
         computeChances(at: now)

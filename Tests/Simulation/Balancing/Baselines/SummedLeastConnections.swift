@@ -11,11 +11,6 @@ struct SummedLeastConnections: Sendable {
     private var weights: [Int]
     private let hearsOthers: Bool
 
-    /// A node with nothing in flight.
-    ///
-    /// - Parameters:
-    ///   - weights: The backends' weights.
-    ///   - hearsOthers: Whether the others' reports count.
     init(weights: [Int], hearsOthers: Bool) {
         board = CountBoard(backends: weights.count)
         self.weights = weights
@@ -24,35 +19,28 @@ struct SummedLeastConnections: Sendable {
 }
 
 extension SummedLeastConnections: DispatchPolicy {
-    /// Chooses a backend for one request and counts it as in flight; nil when there is none.
     mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
         board.assign(board.leastLoaded(weights: weights, random: &random))
     }
 
-    /// A request at a backend has ended.
     mutating func complete(_ backend: Int, hold: Double, at now: Double) {
         board.complete(backend)
     }
 
-    /// Returns this node's report for the others.
     mutating func publish(at now: Double) -> PublishedLoad {
         PublishedLoad(inFlight: board.own, arrivalRate: 0)
     }
 
-    /// Takes in another node's report.
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
         if hearsOthers { board.receive(load.inFlight, from: member) }
     }
 
-    /// Updates what depends on the time.
     mutating func refresh(at now: Double) {}
 
-    /// Sets which nodes are alive.
     mutating func setMembers(_ living: [Int], at now: Double) {
         board.keep(living)
     }
 
-    /// Sets the backends' weights.
     mutating func setWeights(_ weights: [Int], at now: Double) {
         self.weights = weights
     }

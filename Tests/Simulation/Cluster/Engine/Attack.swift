@@ -2,7 +2,7 @@ import Base
 
 @testable import Gossip
 
-/// An attacker who is no member, and who sees some of the packets on the network.
+/// A simulated non-member attacker that observes some of the packets.
 struct Attack {
     enum Kind: CaseIterable, Sendable {
         /// Random bytes.
@@ -11,9 +11,9 @@ struct Attack {
         case damaged
         /// Packets of members, sent to their receivers again from another address.
         case replayed
-        /// Packets of another version, too long ones, empty ones.
+        /// Packets that are empty, oversized or of another version.
         case odd
-        /// In a cluster without seals: well-formed messages of members that do not exist.
+        /// Well-formed messages from nonexistent members, in an insecure cluster.
         case invented
     }
 
@@ -29,7 +29,7 @@ struct Attack {
         random = SeededGenerator(seed: seed ^ 0xA77A_C4E4)
     }
 
-    /// A packet on the wire that the attacker sees.
+    /// Records a packet that the attacker observes.
     mutating func watch(_ datagram: Datagram, to host: Int) {
         count += 1
         if watched.count < Self.memory {
@@ -39,9 +39,7 @@ struct Attack {
         }
     }
 
-    /// Makes up a packet.
-    ///
-    /// - Returns: The packet and the host it goes to; nil when the attacker has not seen enough.
+    /// Generates a packet and its destination host, or nil if no packet has been observed yet.
     mutating func packet(_ kind: Kind, hosts: Int, isSealed: Bool, wall: UInt64) -> (datagram: Datagram, host: Int)? {
         var datagram = Datagram(
             bytes: [],
@@ -77,7 +75,7 @@ struct Attack {
         watched.isEmpty ? nil : watched[random.below(watched.count)]
     }
 
-    /// Records, decisions and loads of strangers, with all sorts of numbers.
+    /// Forges member records, overrides and load reports with random values.
     private mutating func inventedPayload(of sender: MemberIdentity) -> [UInt8] {
         var writer = PayloadWriter(limit: 1_100)
         for _ in 0...random.below(6) {
@@ -109,7 +107,7 @@ struct Attack {
 }
 
 extension ClusterSimulation {
-    /// The attacker sends packets at once.
+    /// Sends a burst of attacker packets.
     func throwJunk(_ kind: Attack.Kind, _ count: Int) {
         guard attack.isWatching else {
             attack.isWatching = true
@@ -127,7 +125,7 @@ extension ClusterSimulation {
                 )
             else { return }
             figures.junk += 1
-            // A replay of what is still under way would be the first to come.
+            // Delay replays so that they do not overtake the original.
             let delay: Int64 = kind == .replayed ? 400_000 : 100
             queue.add(.datagram(datagram, host: host), at: now + delay + Int64(index) * 20)
         }

@@ -1,7 +1,7 @@
 @testable import Gossip
 
 extension ClusterSimulation {
-    /// How long a request over TCP waits for its answer, in microseconds.
+    /// How long a request over TCP waits for its response, in microseconds.
     private var patience: Int64 { Int64(scenario.settings.exchangeTimeout.wholeMilliseconds) * 1_000 }
 
     /// Performs the effects of a machine, as the cluster's runner does.
@@ -163,7 +163,7 @@ extension ClusterSimulation {
 }
 
 extension Duration {
-    /// The duration in whole microseconds, rounded up, so that a timer never rings too early.
+    /// The duration in microseconds, rounded up so that timers never fire early.
     var wholeMicroseconds: Int64 {
         let (seconds, attoseconds) = components
         return seconds * 1_000_000 + (attoseconds + 999_999_999_999) / 1_000_000_000_000

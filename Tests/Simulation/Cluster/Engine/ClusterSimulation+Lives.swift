@@ -3,11 +3,9 @@ import Base
 @testable import Gossip
 
 extension ClusterSimulation {
-    /// A process begins on a host.
+    /// Starts a process on a host.
     ///
-    /// - Parameters:
-    ///   - index: The host.
-    ///   - epoch: When it began, as its clock says; nil for now.
+    /// A nil `epoch` uses the host's wall clock.
     func begin(_ index: Int, epoch: UInt64? = nil) {
         let host = hosts[index]
         guard host.process == nil else { return }
@@ -46,7 +44,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// A process is killed.
+    /// Kills a process.
     func end(_ process: SimulatedProcess) {
         guard process.life != .ended else { return }
         log { "\(process.identity) ends" }
@@ -88,7 +86,7 @@ extension ClusterSimulation {
         for (index, happening) in waiting.enumerated() { queue.add(happening, at: now + Int64(index) * 5) }
     }
 
-    /// A process begins again with a new epoch if the cluster remembers a later one of its name, as the cluster's runner does.
+    /// Restarts a process with a new epoch if the cluster knows a later one for its name, as the real runner does.
     func beginAnewIfOutlived(_ process: SimulatedProcess) {
         guard let holder = process.outlivedBy, process.life == .running else { return }
         let host = hosts[process.host]
@@ -99,7 +97,7 @@ extension ClusterSimulation {
 }
 
 extension Happening {
-    /// Whether it comes from the process itself and not from the network.
+    /// Whether the event originates in the process rather than the network.
     var isTimer: Bool {
         switch self {
         case .wake, .tick, .backends, .requestFailed: true

@@ -3,9 +3,9 @@ import Base
 @testable import Gossip
 
 extension ClusterSimulation {
-    /// Backends that are added and removed.
+    /// The number of backends that are added and removed.
     ///
-    /// With more of them the other decisions, whose speed is measured, would spread more slowly.
+    /// More would slow the overrides whose propagation is measured.
     private static let additionsMax = 8
 
     /// The time between two checks whether all nodes agree, in microseconds.
@@ -55,7 +55,7 @@ extension ClusterSimulation {
         case .newKeys(let numbers): keyNumbers = numbers
         case .settle(let claim, let bound): settle(claim, within: bound)
         case .check(let name, let isSo):
-            if !isSo(self) { judge.object("it is not so that \(name)") }
+            if !isSo(self) { judge.object("check failed: \(name)") }
         }
     }
 
@@ -90,11 +90,11 @@ extension ClusterSimulation {
         }
         log { "\(process.identity) decides \(decision)" }
         judge.decide(decision, after: earlier, by: process, of: self)
-        // Members announce together with their load that they understand such decisions.
+        // Members announce support for additions in their load reports.
         if subject < Self.additionsMax, scenario.interval != nil { list(process, subject, isTakenBack: isTakenBack) }
     }
 
-    /// Adds or removes a backend along with some of the other decisions, so that every scenario has such.
+    /// Adds or removes a backend alongside some overrides, so that every scenario covers additions.
     private func list(_ process: SimulatedProcess, _ subject: Int, isTakenBack: Bool) {
         let about = Decision.Subject(pool: "p", backend: "10.0.0.\(subject):80", property: .presence)
         let value = isTakenBack ? nil : lastValue.isMultiple(of: 3) ? Decision.removed : lastValue % 257
@@ -133,13 +133,13 @@ extension ClusterSimulation {
         process.seals?.opener.replaceKeys(ring)
     }
 
-    /// Waits until all nodes agree; it is a failure if that takes longer than the bound.
+    /// Waits for convergence and records a violation if it exceeds the bound.
     private func settle(_ claim: Claim, within bound: Duration) {
         let start = now
-        // A node that was slow lately suspects others later, and its own state shows that.
+        // A node with degraded local health is slower to suspect others.
         let isSomeoneSick = members.contains { $0.isSick }
         let end = now + bound.wholeMicroseconds + (isSomeoneSick ? 3_000_000 : 0)
-        // With loads that stand still, everybody's view of them has an end.
+        // Freeze the loads so that all views can converge.
         isLoadMoving = false
         defer { isLoadMoving = true }
         while judge.violation == nil {

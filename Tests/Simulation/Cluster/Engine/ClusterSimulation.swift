@@ -9,7 +9,7 @@ import Base
 /// Times are whole microseconds since the beginning.
 final class ClusterSimulation {
     static let wallStart: UInt64 = 1_700_000_000_000
-    /// For how long a process that said goodbye still answers.
+    /// How long a process keeps responding after it leaves.
     static let lingering: Int64 = 500_000
 
     let scenario: ClusterScenario
@@ -21,7 +21,7 @@ final class ClusterSimulation {
     var now: Int64 = 0
     var figures = ClusterFigures()
     var trace: ClusterTrace?
-    /// The backends with the checks of their health; nil when the scenario has none.
+    /// The simulated health-checked backends, if the scenario has any.
     var backends: SimulatedBackends?
     /// Whether loads change with each tick, as they do under traffic.
     var isLoadMoving = true
@@ -29,12 +29,12 @@ final class ClusterSimulation {
     var keyNumbers: [UInt8] = [1]
     var places: [PeerAddress: Int] = [:]
     var attack: Attack
-    /// The last value of a decision or a fact; each has another one.
+    /// The last value used for an override or metadata change, which keeps each one unique.
     var lastValue: UInt32 = 0
 
-    /// - Parameters:
-    ///   - scenario: What happens.
-    ///   - isTraced: Whether to keep what happened last, in words.
+    /// Creates a simulation.
+    ///
+    /// `isTraced` keeps a readable log of recent events.
     init(_ scenario: ClusterScenario, isTraced: Bool = false) {
         self.scenario = scenario
         random = SeededGenerator(seed: scenario.seed)
@@ -50,9 +50,7 @@ final class ClusterSimulation {
         }
     }
 
-    /// Runs the scenario up to its end or to the first failure.
-    ///
-    /// - Returns: What came of it.
+    /// Runs the scenario to its end or to the first violation.
     func run() -> ClusterOutcome {
         for step in scenario.steps where judge.violation == nil {
             log { "-- \(step)" }
@@ -65,9 +63,7 @@ final class ClusterSimulation {
         return ClusterOutcome(scenario: scenario, violation: judge.violation, figures: figures, trace: trace)
     }
 
-    /// Lets time pass.
-    ///
-    /// - Parameter duration: How much, in microseconds.
+    /// Advances the virtual clock by `duration` microseconds.
     func pass(_ duration: Int64) {
         let end = now + duration
         while judge.violation == nil, let next = queue.next, next <= end, let happening = queue.take() {
@@ -86,7 +82,7 @@ final class ClusterSimulation {
         trace?.add(line(), at: now)
     }
 
-    // MARK: Happenings
+    // MARK: Events
 
     private func perform(_ happening: Happening) {
         switch happening {
@@ -159,13 +155,9 @@ final class ClusterSimulation {
         }
     }
 
-    /// Sends an event to the machine of a process.
+    /// Delivers an event to a process's machine.
     ///
-    /// - Parameters:
-    ///   - process: Whose machine.
-    ///   - event: The event.
-    ///   - sender: From whom it comes at first hand.
-    ///   - junk: The packet, when an attacker sent it.
+    /// `sender` is its direct sender, and `junk` the packet if an attacker sent it.
     func step(
         _ process: SimulatedProcess,
         _ event: GossipEvent,

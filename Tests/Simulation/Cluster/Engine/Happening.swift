@@ -1,6 +1,6 @@
 @testable import Gossip
 
-/// Something that happens at a moment of the virtual clock.
+/// An event scheduled on the virtual clock.
 enum Happening {
     /// A timer of a process fires, unless the process has replaced it since.
     case wake(SimulatedProcess, number: Int)
@@ -12,17 +12,17 @@ enum Happening {
     case datagram(Datagram, host: Int)
     /// A request over TCP comes to a host.
     case request(StreamRequest, host: Int)
-    /// The answer to a request over TCP comes back.
+    /// The response to a request over TCP comes back.
     case answer(StreamAnswer)
-    /// A request over TCP had no answer in time, or was refused.
+    /// A request over TCP had no response in time, or was refused.
     case requestFailed(SimulatedProcess, id: UInt64)
     /// The kernel refused to send a packet.
     case sendFailed(SimulatedProcess, PeerAddress)
-    /// A stopped host goes on.
+    /// A paused host resumes.
     case resume(host: Int, stop: Int)
     /// A host can send again.
     case sendsAgain(host: Int)
-    /// A process that said goodbye ends.
+    /// A process that has left the cluster exits.
     case end(SimulatedProcess)
 }
 
@@ -32,7 +32,7 @@ struct Datagram {
     var bytes: [UInt8]
     /// The sender, which a sealed packet also contains.
     var sender: MemberIdentity
-    /// Where it comes from, or pretends to.
+    /// The source address, which may be spoofed.
     var source: PeerAddress
     /// Whether an attacker sent it.
     var isJunk = false
@@ -44,11 +44,11 @@ struct StreamRequest {
     var requester: SimulatedProcess
     var identity: MemberIdentity
     var id: UInt64
-    /// The delay of the answer; nil when the connection breaks before it.
+    /// The delay of the response; nil when the connection breaks before it.
     var delay: Int64?
 }
 
-/// The answer to a request over TCP on its way.
+/// The response to a request over TCP on its way.
 struct StreamAnswer {
     var bytes: [UInt8]
     var requester: SimulatedProcess

@@ -2,20 +2,20 @@
 
 /// A machine of the virtual network: an address at which processes run, one after the other.
 final class SimulatedHost {
-    /// Packets and requests that wait for a stopped process, at most: about what a socket's buffer holds.
+    /// The maximum number of events queued for a paused process, roughly a socket buffer's worth.
     static let backlogMax = 300
 
     let index: Int
-    /// The name that its processes have as members.
+    /// The member name of this host's processes.
     let name: String
     let address: PeerAddress
-    /// The process that runs, or has said goodbye and lingers.
+    /// The current process, which may be lingering after leaving.
     var process: SimulatedProcess?
-    /// The decisions on its disk.
+    /// The overrides on its disk.
     var kept: [Decision] = []
     /// By how many milliseconds its wall clock is ahead of the true time.
     var clockOffset: Int64 = 0
-    /// The number of the present stop; nil while it runs.
+    /// The ID of the current pause, or nil while running.
     var stop: Int?
     var stops = 0
     /// The events that arrived while it was stopped.
@@ -38,29 +38,25 @@ final class SimulatedHost {
         return address
     }
 
-    /// The process, while it takes part.
+    /// The process, if it is participating in the cluster.
     var running: SimulatedProcess? {
         guard let process, process.life == .running else { return nil }
         return process
     }
 }
 
-/// One process of a node: its gossip machine, what the machine has published, and the facts that it tells the others.
+/// One simulated node process with its gossip machine, published state and metadata.
 final class SimulatedProcess {
     enum Life {
-        /// It takes part. Can become left or ended.
+        /// Participating in the cluster.
         case running
-        /// It has left the cluster and still answers.
-        ///
-        /// Can become ended.
+        /// The process has left the cluster but still responds.
         case left
-        /// It has ended.
-        ///
-        /// Final.
+        /// The process has exited.
         case ended
     }
 
-    /// The load of another member as it has received it.
+    /// Another member's load as received by this process.
     struct HeardLoad: Equatable {
         var counts: [BackendKey: UInt32] = [:]
         var inFlight: UInt32 = 0
@@ -73,30 +69,30 @@ final class SimulatedProcess {
     var seals: Seals?
     var life = Life.running
     var wakeNumber = 0
-    /// Requests over TCP that wait, by their number.
+    /// The pending TCP requests by ID.
     var requests: [UInt64: SealMark?] = [:]
 
     var view: ClusterView?
     var isJoined = false
     /// The other node that has its name, if there is one.
     var holder: MemberIdentity?
-    /// A later life that the cluster remembers: it has to begin anew.
+    /// A later epoch of this name known to the cluster, which forces a restart.
     var outlivedBy: MemberIdentity?
     var loads: [MemberIdentity: HeardLoad] = [:]
     var opinions: [MemberIdentity: [BackendKey: Opinion]] = [:]
 
-    /// Its checks and verdicts about backends; nil when the scenario has none.
+    /// The backend health state; nil when the scenario has none.
     var health: SimulatedHealth?
     var facts: NodeFacts
     var report = LoadReport()
     var ownOpinions: [Opinion] = []
-    /// Whether its opinions have to be said with the next tick.
+    /// Whether the health reports must be resampled on the next tick.
     var areOpinionsStale = true
     var ticks = 0
-    /// Whether it will hear soon that a packet could not be sent.
+    /// Whether a send failure event is already queued.
     var isSendFailureDue = false
 
-    // Notes of the judge about what it has published.
+    // The invariant checker's records of what this process has published.
     var beliefs: [String: Belief] = [:]
     var goneSinceView: Set<MemberIdentity> = []
     var ratchets: [MemberIdentity: UInt32] = [:]
@@ -111,7 +107,7 @@ final class SimulatedProcess {
         self.begunAt = begunAt
     }
 
-    /// Whether it takes part and is a member.
+    /// Whether the process is running and holds its name.
     var isMember: Bool { life == .running && holder == nil }
 }
 
@@ -129,7 +125,7 @@ struct Seals {
         opener = PacketOpener(own: own, cluster: Self.cluster, security: security, transferMax: size)
     }
 
-    /// The key of a number.
+    /// The test key derived from a number.
     static func key(_ number: UInt8) -> ClusterKey {
         guard let key = ClusterKey(bytes: [UInt8](repeating: number, count: ClusterKey.byteCount)) else {
             preconditionFailure("a key of the right size is a key")

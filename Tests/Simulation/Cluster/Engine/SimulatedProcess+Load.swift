@@ -3,10 +3,10 @@ import Base
 @testable import Gossip
 
 extension SimulatedProcess {
-    /// The count that only grows: at others it must never go back.
+    /// The key of a count that only increases, so peers must never see it decrease.
     static let ratchet = BackendKey(rawValue: 1)
 
-    /// Gives a process its first load and opinions.
+    /// Gives a process its first load and health reports.
     func fillLoad(_ scenario: ClusterScenario, using random: inout SeededGenerator) {
         report.counts = [.init(key: Self.ratchet, inFlight: 1)]
         for key in 0..<scenario.backends {
@@ -34,7 +34,7 @@ extension SimulatedProcess {
         report.inFlight = report.counts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
     }
 
-    /// Half of the backends go out of the configuration.
+    /// Removes half of the backends from the configuration.
     func loseBackends() {
         let rest = report.counts.count / 2
         report.counts.removeLast(report.counts.count - max(2, rest))

@@ -4,21 +4,21 @@ import Base
 
 /// The quality of the network for packets and connections.
 struct NetworkQuality: Equatable {
-    /// The share of packets that are lost, each for itself.
+    /// The independent loss probability of each packet.
     var loss = 0.0
     /// The share of packets that come twice.
     var duplication = 0.0
     /// The share of packets that come so late that others overtake them.
     var straggling = 0.0
-    /// One way, in microseconds.
+    /// The one-way delay in microseconds.
     var delay: ClosedRange<Int64> = 100...2_000
-    /// Of a straggler, in microseconds.
+    /// The delay of a reordered packet in microseconds.
     var stragglerDelay: ClosedRange<Int64> = 20_000...300_000
     /// The share of connections that break, refused or in the middle.
     var streamFailures = 0.0
 }
 
-/// A part of the network through which nothing comes from some hosts to some others.
+/// A network partition that blocks traffic from one set of hosts to another.
 struct Cut: Equatable {
     enum Transport { case udp, tcp, both }
 
@@ -36,13 +36,12 @@ struct Cut: Equatable {
 
 /// The network between the hosts, which decides whether and when packets and connections arrive.
 struct VirtualNetwork {
-    /// What becomes of a connection.
     enum StreamFate {
         /// Nothing arrives, and the client gives up after its timeout.
         case blocked
         /// Refused, or broken before the request was whole.
         case refused(after: Int64)
-        /// The request comes through; the answer too, unless its delay is nil.
+        /// The request is delivered, and so is the response unless its delay is nil.
         case through(request: Int64, answer: Int64?)
     }
 
@@ -59,7 +58,9 @@ struct VirtualNetwork {
         isOpen(.tcp, from: one, to: other) && isOpen(.tcp, from: other, to: one)
     }
 
-    /// After how many microseconds each copy of a packet comes; none when it is lost.
+    /// The delay in microseconds of each delivered copy of a packet.
+    ///
+    /// Empty if it is lost.
     func arrivals(from source: Int, to target: Int, using random: inout SeededGenerator) -> [Int64] {
         guard isOpen(.udp, from: source, to: target) else { return [] }
         if quality.loss > 0, random.fraction() < quality.loss { return [] }

@@ -1,5 +1,6 @@
-/// What is to happen on the virtual clock, soonest first; what is due at one moment happens in the order in which it was
-/// added.
+/// A priority queue of events by virtual time.
+///
+/// Simultaneous events keep their insertion order.
 struct VirtualQueue {
     private struct Entry {
         var at: Int64
@@ -14,12 +15,10 @@ struct VirtualQueue {
     private var free: [Int] = []
     private var added = 0
 
-    /// When the next one is due, in microseconds.
+    /// When the next event is due, in microseconds.
     var next: Int64? { heap.first?.at }
-    /// How many wait.
     var count: Int { heap.count }
 
-    /// Adds one.
     mutating func add(_ happening: Happening, at time: Int64) {
         added += 1
         let place: Int
@@ -42,7 +41,7 @@ struct VirtualQueue {
         heap[hole] = entry
     }
 
-    /// Takes the soonest one.
+    /// Removes and returns the earliest event.
     mutating func take() -> Happening? {
         guard let last = heap.popLast() else { return nil }
         guard let first = heap.first else { return release(last.place) }

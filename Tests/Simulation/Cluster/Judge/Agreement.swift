@@ -1,6 +1,6 @@
 @testable import Gossip
 
-/// Checks whether all members see the same: members with their facts, decisions, loads and opinions.
+/// Checks whether all members agree on membership, metadata, overrides, load and health reports.
 struct Agreement {
     private let simulation: ClusterSimulation
     private let members: [SimulatedProcess]
@@ -28,7 +28,7 @@ struct Agreement {
     }
 
     private func differenceOfMembers(_ process: SimulatedProcess) -> String? {
-        if simulation.hosts[process.host].stop != nil { return "\(process.identity) stands still" }
+        if simulation.hosts[process.host].stop != nil { return "\(process.identity) is paused" }
         guard let view = process.view else { return "\(process.identity) sees nobody" }
         let seen = view.members.filter(\.isLiving)
         if simulation.judge.isHostile {
@@ -43,7 +43,7 @@ struct Agreement {
             if member.identity != identity { return "\(process.identity) sees \(member.identity) for \(identity)" }
             guard let subject = simulation.judge.lives[identity]?.process else { continue }
             if member.facts != subject.facts || member.address != simulation.hosts[subject.host].address {
-                return "\(process.identity) has old facts of \(identity)"
+                return "\(process.identity) has stale metadata for \(identity)"
             }
         }
         return nil
@@ -52,7 +52,7 @@ struct Agreement {
     private var differenceOfDecisions: String? {
         guard let first = members.first, let expected = first.view?.decisions else { return nil }
         for process in members where process.view?.decisions != expected {
-            return "\(first.identity) has \(expected.count) decisions, \(process.identity) others"
+            return "\(first.identity) has \(expected.count) overrides, and \(process.identity) differs"
         }
         for process in members where process.machine.digest != first.machine.digest {
             return "digests of \(first.identity) and \(process.identity) differ: "
@@ -76,11 +76,11 @@ struct Agreement {
             }
             let opinions = process.opinions[subject.identity] ?? [:]
             for opinion in subject.ownOpinions where opinions[opinion.key]?.isUp != opinion.isUp {
-                return "\(process.identity) has an old opinion of \(subject.identity)"
+                return "\(process.identity) has a stale health report from \(subject.identity)"
             }
         }
         let extra = Set(process.loads.keys).union(process.opinions.keys).subtracting(living)
-        return extra.first.map { "\(process.identity) counts with \($0), who is gone" }
+        return extra.first.map { "\(process.identity) still has reports from departed \($0)" }
     }
 
     private static func nonZero(_ counts: [(BackendKey, UInt32)]) -> [BackendKey: UInt32] {

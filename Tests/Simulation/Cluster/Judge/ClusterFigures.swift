@@ -2,12 +2,12 @@
 
 /// Counts and measurements of one run, or of many.
 struct ClusterFigures: Equatable {
-    /// The most that one machine held at once.
+    /// The peak resource usage of any one machine.
     struct Limits: Equatable {
         var members = 0
         var news = 0
         var overrides = 0
-        /// Probes, suspicions, questions, requests and echoes under way.
+        /// Pending probes, suspicions, verifications, requests and rebroadcasts.
         var waiting = 0
         var relayedBytes = 0
 
@@ -33,18 +33,18 @@ struct ClusterFigures: Equatable {
     var junk = 0
     var falseSuspicions = 0
     var refutations = 0
-    /// Members given up, and members that came, at each process.
+    /// The number of member-dead and member-up events over all processes.
     var deaths = 0
     var returns = 0
     var limits = Limits()
-    /// The time from a crash until all have given up the member, in microseconds.
+    /// The time from a crash until all nodes have declared the member dead, in microseconds.
     var crashes: [Int64] = []
-    /// From a decision until a member has it, and until all have.
+    /// The time for an override to reach each member, and to reach all.
     var decisionsAtEach: [Int64] = []
     var decisionsAtAll: [Int64] = []
     /// The time from a backend's death until a node stops using it.
     var deadBackends: [Int64] = []
-    /// Until all agreed, by what happened before.
+    /// The convergence times by triggering event.
     var settled: [Claim: [Int64]] = [:]
 
     mutating func record(_ claim: Claim, _ time: Int64) {
@@ -92,13 +92,13 @@ struct ClusterFigures: Equatable {
         return (sorted[min(max(0, index), sorted.count - 1)] + 999) / 1_000
     }
 
-    /// Median, 99th percentile and maximum of times, in one word.
+    /// Formats the median, 99th percentile and maximum.
     static func spread(_ times: [Int64]) -> String {
         let quantiles = [0.5, 0.99, 1].map { String(milliseconds(times, quantile: $0)) }
         return quantiles.joined(separator: "/") + " ms (\(times.count))"
     }
 
-    /// All in one line.
+    /// A one-line summary.
     var summary: String {
         let claims = settled.sorted { $0.key.rawValue < $1.key.rawValue }
             .map { "\($0.key.rawValue) \(Self.spread($0.value))" }
@@ -126,7 +126,7 @@ struct ClusterOutcome {
     let trace: ClusterTrace?
 }
 
-/// What happened last, in words.
+/// A readable log of the most recent events.
 struct ClusterTrace {
     private static let linesMax = 300
     private var lines: [String] = []

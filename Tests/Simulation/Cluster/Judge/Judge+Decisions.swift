@@ -1,13 +1,7 @@
 @testable import Gossip
 
 extension Judge {
-    /// An operator decided on a node.
-    ///
-    /// - Parameters:
-    ///   - decision: What the node made of it.
-    ///   - earlier: What the node held before.
-    ///   - process: The node.
-    ///   - simulation: The cluster.
+    /// Checks that a new override wins over the node's `earlier` one, and starts timing its propagation.
     func decide(
         _ decision: Decision,
         after earlier: Decision?,
@@ -16,7 +10,7 @@ extension Judge {
     ) {
         if let earlier, !decision.wins(over: earlier) { object("\(decision) does not win over \(earlier)") }
         guard disturbance == nil, !isHostile, simulation.network.cuts.isEmpty else { return }
-        // Only members that are present, and stay.
+        // Wait only for members that have joined, are running and are known to the origin.
         let others = simulation.members.filter { member in
             member !== process && member.isJoined && simulation.hosts[member.host].stop == nil
                 && process.view?.living.contains { $0.identity == member.identity } ?? false
@@ -29,7 +23,7 @@ extension Judge {
         )
     }
 
-    /// Looks which of the decisions that spread a process holds now, though they may not change what is in force.
+    /// Records which propagating overrides a process has stored, even if they are inactive.
     func hearDecisions(_ process: SimulatedProcess) {
         for decision in Array(decisions.keys) {
             guard let held = process.machine.decisions[decision.subject] else { continue }
@@ -37,7 +31,7 @@ extension Judge {
         }
     }
 
-    /// A process holds a decision, or a later one.
+    /// A process holds an override, or a later one.
     func hear(_ decision: Decision, by observer: MemberIdentity, isMeasured: Bool) {
         guard decisions[decision]?.waiting.remove(observer) != nil, let spreading = decisions[decision] else { return }
         if isMeasured { measures.decisionsAtEach.append(now - spreading.begunAt) }
@@ -46,7 +40,7 @@ extension Judge {
         if isMeasured { measures.decisionsAtAll.append(now - spreading.begunAt) }
     }
 
-    /// A process writes its decisions to its disk.
+    /// A process writes its overrides to its disk.
     func keep(_ decisions: [Decision], by process: SimulatedProcess) {
         for kind in Decision.Kind.allCases {
             let count = decisions.count { $0.kind == kind }

@@ -1,7 +1,7 @@
 @testable import Gossip
 
 extension Judge {
-    /// Looks at what the machines hold.
+    /// Checks each machine's state against its limits.
     func inspect(_ simulation: ClusterSimulation) {
         for host in simulation.hosts {
             guard let process = host.process else { continue }
@@ -25,14 +25,14 @@ extension Judge {
         if limits.overrides > settings.overridesMax {
             object("\(process.identity) holds \(limits.overrides) decisions")
         }
-        if limits.news > 512 { object("\(process.identity) has \(limits.news) pieces of news") }
+        if limits.news > 512 { object("\(process.identity) has \(limits.news) queued updates") }
         if machine.probes.count > 16 || machine.relayedProbes.count > 64 || machine.verifications.count > 128
             || machine.exchanges.count > 18 || machine.echoes.count > 8
             || machine.suspicions.count > machine.table.living.count
         {
-            object("\(process.identity) waits for \(limits.waiting) things")
+            object("\(process.identity) has \(limits.waiting) pending operations")
         }
-        if limits.relayedBytes > 256 << 10 { object("\(process.identity) hands on \(limits.relayedBytes) bytes") }
+        if limits.relayedBytes > 256 << 10 { object("\(process.identity) relays \(limits.relayedBytes) bytes") }
         measures.limits.merge(limits)
         guard !isHostile else { return }
         for slot in machine.table.sorted {
@@ -44,10 +44,10 @@ extension Judge {
             process.incarnations[entry.identity] = entry.incarnation
         }
         for member in process.loads.keys where !process.isLiving(member) {
-            object("\(process.identity) counts with \(member), who is gone")
+            object("\(process.identity) still has load from departed \(member)")
         }
         for member in process.opinions.keys where !process.isLiving(member) {
-            object("\(process.identity) heeds \(member), who is gone")
+            object("\(process.identity) still has health reports from departed \(member)")
         }
     }
 }

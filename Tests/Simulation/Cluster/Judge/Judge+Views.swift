@@ -9,7 +9,7 @@ extension SimulatedProcess {
 }
 
 extension Judge {
-    /// A member that ended this long ago cannot be heard any more, however late packets come, in microseconds.
+    /// The maximum time after a member's exit at which its packets can still arrive, in microseconds.
     private static let echoMax: Int64 = 70_000_000
 
     /// A process publishes a view.
@@ -26,7 +26,7 @@ extension Judge {
         if let belief, belief.epoch == identity.epoch, belief.state == member.state { return }
         process.beliefs[identity.name] = .init(epoch: identity.epoch, state: member.state)
         let life = lives[identity]
-        if life == nil { object("\(process.identity) sees \(identity), who never lived") }
+        if life == nil { object("\(process.identity) sees \(identity), which never existed") }
         guard let belief else { return }
         if identity.epoch < belief.epoch {
             return object("\(process.identity) goes back from epoch \(belief.epoch) to \(identity)")
@@ -34,7 +34,7 @@ extension Judge {
         let wasLiving = belief.state.isLiving
         let before = MemberIdentity(name: identity.name, epoch: belief.epoch)
         if wasLiving, identity.epoch > belief.epoch || !member.isLiving, !process.goneSinceView.contains(before) {
-            object("\(process.identity) gives up \(before) and does not say so")
+            object("\(process.identity) drops \(before) without reporting it")
         }
         if member.isLiving, !wasLiving { judgeReturn(of: identity, to: process, before: belief, life) }
         guard let life, life.endedAt == nil, !life.hasLeft else { return }
@@ -42,12 +42,12 @@ extension Judge {
         case .alive: break
         case .suspect: measures.falseSuspicions += 1
         case .dead:
-            if disturbance == nil { object("\(process.identity) gives up \(identity), who lives") }
-        case .left: object("\(process.identity) believes that \(identity) has left, who lives")
+            if disturbance == nil { object("\(process.identity) declares live \(identity) dead") }
+        case .left: object("\(process.identity) marks live \(identity) as left")
         }
     }
 
-    /// A member that was given up may only come back after a packet of its own.
+    /// A member declared dead may be revived only by its own packet.
     private func judgeReturn(
         of identity: MemberIdentity,
         to process: SimulatedProcess,
@@ -59,14 +59,14 @@ extension Judge {
             return object("\(identity) has left, and comes back at \(process.identity)")
         }
         if heard != identity {
-            return object("\(identity) comes back at \(process.identity) by a word of \(heard?.name ?? "nobody")")
+            return object("\(identity) comes back at \(process.identity) through \(heard?.name ?? "nobody")")
         }
         if let endedAt = life?.endedAt, now - endedAt > Self.echoMax {
             object("\(identity) comes back at \(process.identity) long after its end")
         }
     }
 
-    // MARK: What others say
+    // MARK: Peer reports
 
     func hear(loadOf member: MemberIdentity, _ report: LoadReport, by process: SimulatedProcess) {
         told.append(member)

@@ -1,23 +1,23 @@
 @testable import Gossip
 
-/// Knows the true state of a simulated cluster, and reports what a machine must never do.
+/// Checks the gossip machines against the simulation's ground truth.
 ///
-/// The first failure ends the run.
+/// The first violation ends the run.
 final class Judge {
-    /// A process that is stopped for this long, in microseconds, must not be taken for dead.
+    /// The longest pause, in microseconds, that must not get a process declared dead.
     ///
-    /// Three questions without an answer, which take 0.4 s at least, make it a suspect, and a suspect has 1.5 s to object.
+    /// Three failed probe stages take at least 0.4 s, and a suspect then has 1.5 s to refute.
     static let stopMax: Int64 = 1_900_000
 
-    /// The facts that a process has announced, and its end.
+    /// A process and how it ended.
     struct Life {
         let process: SimulatedProcess
         var endedAt: Int64?
-        /// Whether it said goodbye.
+        /// Whether the process announced its departure.
         var hasLeft = false
     }
 
-    /// The members that have not heard of something yet.
+    /// Tracks the members that an update has not reached yet.
     struct Spreading {
         let begunAt: Int64
         let source: MemberIdentity
@@ -27,29 +27,31 @@ final class Judge {
     let settings: GossipSettings
     var now: Int64 = 0
     private(set) var violation: String?
-    /// Whether somebody can forge packets: then only limits are judged.
+    /// Whether packets can be forged, in which case only resource limits are checked.
     var isHostile = false
-    /// Why living members may be given up until all agree again; nil when that would be a failure.
+    /// Why live members may be declared dead until the next convergence.
+    ///
+    /// If nil, that is a violation.
     private(set) var disturbance: String?
 
     var lives: [MemberIdentity: Life] = [:]
     private var stopsUntil: [Int64] = []
 
-    // What happens in the step that is judged.
+    // State of the step being checked.
     var heard: MemberIdentity?
     var junk: Datagram?
     var told: [MemberIdentity] = []
     var bytesFromAttacker = 0
     var bytesToAttacker = 0
 
-    // What spreads.
+    // Updates that are propagating.
     var crashes: [MemberIdentity: Spreading] = [:]
     var decisions: [Decision: Spreading] = [:]
-    /// The decisions that all had when they agreed last; none of them may be lost.
+    /// The overrides at the last convergence, none of which may be lost.
     var established: [Decision.Subject: Decision] = [:]
     var measures = Measures()
 
-    /// What was measured while nothing was disturbed.
+    /// Measurements taken while there was no disturbance.
     struct Measures {
         var crashes: [Int64] = []
         var decisionsAtEach: [Int64] = []
@@ -67,16 +69,16 @@ final class Judge {
         if violation == nil { violation = text() }
     }
 
-    /// Notes an event after which living members may be given up.
+    /// Records an event after which live members may be declared dead.
     func disturb(_ reason: String) {
         disturbance = disturbance ?? reason
         crashes = [:]
         decisions = [:]
     }
 
-    /// Notes that a host stops for a while.
+    /// Records a host pause.
     ///
-    /// If it is the only one, and not for long, no member may be given up for it.
+    /// A single short pause must not get any member declared dead.
     func stop(for duration: Duration, of simulation: ClusterSimulation) {
         stopsUntil.removeAll { $0 < now }
         let length = duration.wholeMicroseconds
@@ -87,7 +89,7 @@ final class Judge {
         crashes = [:]
     }
 
-    /// All agree again.
+    /// Records that the cluster has converged.
     func settled(_ simulation: ClusterSimulation) {
         disturbance = nil
         for process in simulation.members {
@@ -96,7 +98,7 @@ final class Judge {
         }
     }
 
-    // MARK: Lives
+    // MARK: Process lifecycle
 
     func begin(_ process: SimulatedProcess) {
         if lives[process.identity] != nil { object("\(process.identity) begins twice") }
@@ -122,7 +124,7 @@ final class Judge {
         crashes[process.identity] = Spreading(begunAt: now, source: process.identity, waiting: identities)
     }
 
-    /// A process has nothing to hear or to say any more.
+    /// Stops tracking propagation to and from a process.
     private func forget(_ identity: MemberIdentity) {
         decisions = decisions.filter { $0.value.source != identity }
         for decision in Array(decisions.keys) { hear(decision, by: identity, isMeasured: false) }
@@ -143,7 +145,7 @@ final class Judge {
         if !decisions.isEmpty { hearDecisions(process) }
         guard !told.isEmpty else { return }
         for member in told where process.loads[member] != nil || process.opinions[member] != nil {
-            if !process.isLiving(member) { object("\(process.identity) counts with \(member), who is gone") }
+            if !process.isLiving(member) { object("\(process.identity) has reports from departed \(member)") }
         }
         told.removeAll(keepingCapacity: true)
     }
@@ -160,7 +162,7 @@ final class Judge {
         }
     }
 
-    /// Hands over what was measured.
+    /// Adds the measurements to the run's statistics.
     func finish(_ figures: inout ClusterFigures) {
         figures.crashes += measures.crashes
         figures.decisionsAtEach += measures.decisionsAtEach
@@ -171,7 +173,7 @@ final class Judge {
 }
 
 extension SimulatedProcess {
-    /// Whether the machine itself takes a member for alive.
+    /// Whether this process's machine considers a member live.
     func isLiving(_ member: MemberIdentity) -> Bool {
         guard let slot = machine.table.slot(of: member.name) else { return false }
         return machine.table.entries[slot].isLiving && machine.table.entries[slot].identity == member
@@ -179,7 +181,7 @@ extension SimulatedProcess {
 }
 
 extension SimulatedProcess {
-    /// Whether it has found itself to be slow, so that it suspects others later.
+    /// Whether local health is degraded, which delays suspicion of others.
     var isSick: Bool { machine.localHealth.multiplier > 2 }
 }
 

@@ -9,14 +9,14 @@ struct ClusterScenario: Sendable {
     var hostCount: Int
     /// The hosts that all processes know of when they begin.
     var seeds = [0]
-    /// Between two reports of a process's load, in microseconds; nil for none.
+    /// The load report interval in microseconds, or nil for no reports.
     var interval: Int64? = 100_000
-    /// Backends that each process has counts and opinions of.
+    /// Backends that each process has counts and health reports of.
     var backends = 3
     var isSealed = false
     var settings = GossipSettings()
     var quality = NetworkQuality()
-    /// Which backends the nodes check, and how; nil for opinions that are made up.
+    /// The health check settings, or nil for synthetic health reports.
     var health: HealthSettings?
     /// Hosts whose nodes have the name of another host's.
     var namesakes: [Int: Int] = [:]
@@ -32,7 +32,7 @@ struct ClusterScenario: Sendable {
             + "\(isSealed ? "sealed" : "not sealed"), \(backends) backends, \(quality)"
     }
 
-    /// All processes begin within a time, in any order.
+    /// Starts all processes in random order within about `duration`.
     mutating func start(within duration: Int64, using random: inout SeededGenerator) {
         for index in (0..<hostCount).shuffled(using: &random) {
             let pause = Int64(random.below(Int(2 * duration) / hostCount + 1))
@@ -54,42 +54,44 @@ enum ScenarioStep: Sendable {
     case restart(Int, keepsDecisions: Bool)
     /// A process leaves the cluster and ends.
     case leave(Int)
-    /// A host stands still for a while.
+    /// A host is paused for a while.
     case stop(Int, Duration)
-    /// A part of the network is cut; members behind it may be given up.
+    /// The network is partitioned, and members may be declared dead.
     case cut(Cut)
-    /// The same, but no member may be given up.
+    /// The network is partitioned, but no member may be declared dead.
     case harmlessCut(Cut)
-    /// All cuts are over.
+    /// All partitions heal.
     case heal
     case quality(NetworkQuality)
     /// A host's wall clock is set to so many milliseconds ahead of the true time.
     case setClock(Int, Int64)
-    /// An operator decides on a host about the subject of a number, or takes it back.
+    /// An operator sets or clears the numbered override on a host.
     case decide(Int, subject: Int, isTakenBack: Bool)
-    /// An operator has a host's process forget that of another.
+    /// An operator on one host removes another host's member.
     case forget(Int, other: Int)
-    /// A process announces other facts about itself.
+    /// A process announces new metadata.
     case facts(Int)
-    /// A process changes its opinions.
+    /// A process changes its health reports.
     case opinions(Int)
     /// A process's load changes.
     case load(Int)
-    /// Half of a process's backends go out of its configuration.
+    /// Half of a process's backends are removed.
     case loseBackends(Int)
-    /// An attacker sends this many packets; the first time he only begins to watch the network.
+    /// An attacker sends this many packets.
+    ///
+    /// The first such step only starts observing the network.
     case junk(Attack.Kind, Int)
-    /// The seeds of a host's process were looked up anew.
+    /// A host's seeds resolve to new addresses.
     case seeds(Int, [Int])
     /// Something changes about the backends, or about who reaches them.
     case backends(BackendChange)
     /// The kernel of a host refuses to send for a while.
     case failSends(Int, Duration)
-    /// A process has other keys.
+    /// A process's keys are replaced.
     case keys(Int, [UInt8])
-    /// Processes that begin have other keys.
+    /// Processes started from now on use these keys.
     case newKeys([UInt8])
-    /// All agree within a bound.
+    /// The cluster must converge within the bound.
     case settle(Claim, within: Duration)
     /// A condition must hold.
     case check(String, @Sendable (ClusterSimulation) -> Bool)

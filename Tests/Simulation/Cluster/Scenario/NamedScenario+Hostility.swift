@@ -1,7 +1,7 @@
 @testable import Gossip
 
 extension NamedScenario {
-    /// An attacker.
+    /// Scenarios with an attacker.
     static let hostility = [
         NamedScenario(name: "noise, damage and replays change nothing in a sealed cluster", seeds: 3) {
             scenario,

@@ -3,7 +3,7 @@ import Base
 @testable import Gossip
 
 extension NamedScenario {
-    /// Ends, returns, stops and clocks.
+    /// Scenarios with crashes, restarts, pauses and clock jumps.
     static let lives = [
         NamedScenario(name: "of fifty nodes one crashes", seeds: 1) { scenario, random in
             scenario.hostCount = 50
@@ -60,7 +60,7 @@ extension NamedScenario {
                 .pass(.milliseconds(5_100)),
                 .settle(.stop, within: .seconds(5)),
                 .pass(.seconds(3)),
-                // Each of five met four others at the start, and one of them once more.
+                // Five nodes each see four peers come up, and four see the paused node return.
                 .check("nobody flaps") { $0.figures.deaths <= 4 && $0.figures.returns <= 24 }
             )
         },
@@ -125,7 +125,7 @@ extension NamedScenario {
             )
             for host in 0..<4 { scenario.add(.crash(host)) }
             scenario.add(.pass(.seconds(3)))
-            // The one that missed the last decision begins first.
+            // The one that missed the last override begins first.
             for host in [4, 2, 0, 3, 1] { scenario.add(.startLate(host, .milliseconds(Int64(random.below(800))))) }
             scenario.add(.settle(.restart, within: .seconds(8)))
         },
@@ -176,7 +176,7 @@ extension NamedScenario {
             )
         },
         NamedScenario(name: "seeds that lead nowhere are looked up anew") { scenario, random in
-            // Where nobody is.
+            // No host has this address.
             scenario.seeds = [40]
             for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(500))))) }
             scenario.add(
@@ -235,7 +235,7 @@ extension NamedScenario {
                 .check("nobody is shown them") { simulation in
                     simulation.members.allSatisfy { $0.view?.members.count == 5 }
                 },
-                // In the last ten seconds before all forget them a newcomer is not told, so that digests differ.
+                // Avoid the last ten seconds before the purge, when a new node ignores the records and digests differ.
                 .pass(.milliseconds(Int64(random.below(40_000)))),
                 .start(5),
                 .settle(.restart, within: .seconds(5)),

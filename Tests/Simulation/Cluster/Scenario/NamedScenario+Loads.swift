@@ -3,7 +3,7 @@ import Base
 @testable import Gossip
 
 extension NamedScenario {
-    /// Loads, opinions and decisions in numbers.
+    /// Scenarios with many load reports, health reports and overrides.
     static let loads = [
         NamedScenario(name: "seventy nodes hand on one another's loads", seeds: 1) { scenario, random in
             scenario.hostCount = 70

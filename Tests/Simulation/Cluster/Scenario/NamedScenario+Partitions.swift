@@ -3,7 +3,7 @@ import Base
 @testable import Gossip
 
 extension NamedScenario {
-    /// The network in parts.
+    /// Scenarios with network partitions.
     static let partitions = [
         NamedScenario(name: "a partition of a minute heals by itself") { scenario, random in
             scenario.begin(&random)
@@ -119,7 +119,7 @@ extension NamedScenario {
 }
 
 extension ClusterSimulation {
-    /// How many members each host's process sees living.
+    /// The number of live members in each host's view.
     var sizesOfViews: [Int] { hosts.map { $0.process?.view?.living.count ?? 0 } }
     /// The process of a host.
     func process(_ index: Int) -> SimulatedProcess? { hosts[index].process }

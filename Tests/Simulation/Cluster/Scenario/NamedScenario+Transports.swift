@@ -3,7 +3,7 @@ import Base
 @testable import Gossip
 
 extension NamedScenario {
-    /// One transport without the other, and seals.
+    /// Scenarios with one transport blocked, and with key changes.
     static let transports = [
         NamedScenario(name: "a node without UDP is seen through TCP, and nothing flaps") { scenario, random in
             scenario.begin(&random)

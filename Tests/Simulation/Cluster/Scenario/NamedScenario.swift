@@ -2,14 +2,16 @@ import Base
 
 @testable import Gossip
 
-/// A difficult case with a name, such as users of other gossip libraries have met.
+/// A fixed scenario of the kind that users of other gossip libraries have hit.
+///
+/// Its name is part of its random seed.
 struct NamedScenario: Sendable {
     let name: String
-    /// How many seeds of it the test suite runs.
+    /// The number of seeds that the test suite runs.
     var seeds: UInt64 = 4
     let fill: @Sendable (inout ClusterScenario, inout SeededGenerator) -> Void
 
-    /// The scenario of a seed: a started cluster of five, unless the case says otherwise.
+    /// Builds the scenario for a seed, by default with five nodes.
     func scenario(seed: UInt64) -> ClusterScenario {
         var random = SeededGenerator(seed: seed &+ Mixing.hash(name))
         var scenario = ClusterScenario(name: name, seed: seed, hostCount: 5, seeds: [0, 1])
@@ -22,7 +24,7 @@ struct NamedScenario: Sendable {
 }
 
 extension ClusterScenario {
-    /// Everybody begins, and all agree.
+    /// Starts all nodes and waits for convergence.
     mutating func begin(_ random: inout SeededGenerator, within bound: Duration = .seconds(8)) {
         start(within: 500_000, using: &random)
         steps.append(.settle(.start, within: bound))

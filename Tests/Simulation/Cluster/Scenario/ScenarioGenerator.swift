@@ -47,7 +47,7 @@ struct ScenarioGenerator {
         return quality
     }
 
-    // MARK: What happens
+    // MARK: Disturbances
 
     private enum Disturbance: CaseIterable {
         case change, crash, restart, leave, stop, longStop, partition, oneWay, udpCut, tcpCut, loss, clock, junk,
@@ -76,7 +76,7 @@ struct ScenarioGenerator {
             up.remove(host)
             add(.leave(host))
             settle(.leave)
-            // Nobody looks for one that has left: where all seeds are down it would find nobody, either.
+            // A node that has left is not probed, so it cannot rejoin while all seeds are down.
             let isSeedUp = scenario.seeds.contains { $0 != host && up.contains($0) }
             if isSeedUp, random.below(2) == 0 { comeBack(host) }
         case .stop:
@@ -124,7 +124,7 @@ struct ScenarioGenerator {
         case 3: add(.opinions(host))
         case 4: add(.load(host))
         default:
-            // Two operators decide at once, and about the same.
+            // Two operators set the same override concurrently.
             let subject = random.below(2)
             add(.decide(host, subject: subject, isTakenBack: false))
             add(.decide(someHost, subject: subject, isTakenBack: random.below(2) == 0))
@@ -171,7 +171,7 @@ struct ScenarioGenerator {
         pass(random.below(2) == 0 ? 500...3_000 : 500...12_000)
         for _ in 0..<random.below(4) { change() }
         if random.below(4) == 0 {
-            // One side loses a member, or gets it back as a later life, while the other cannot know.
+            // A member restarts on one side without the other side knowing.
             let host = someHost
             add(.restart(host, keepsDecisions: random.below(2) == 0))
             pass(0...4_000)
@@ -201,7 +201,7 @@ struct ScenarioGenerator {
         add(.decide(someHost, subject: random.below(2), isTakenBack: random.below(3) == 0))
         settle(.change)
         if random.below(2) == 0 {
-            // The next life has an earlier epoch than the one before when the clock went back.
+            // If the clock went back, the new process gets an earlier epoch.
             restart(host, isQuick: random.below(2) == 0)
         }
     }

@@ -1,7 +1,7 @@
 import Health
 
-/// The rule of the first release, whose nodes are in one cluster with those of this one during an upgrade: the majority of the
-/// checkers decides, whatever a node finds itself.
+/// The first release's rule, which coexists with the current one during upgrades: the majority of checkers decides,
+/// regardless of local results.
 struct FormerVerdict: SimulatedVerdict {
     static let candidateCount = CheckerAssignment.checkerCount
 
@@ -102,7 +102,7 @@ struct FormerVerdict: SimulatedVerdict {
         return ownSays == true || state == .unchecked ? .up : state
     }
 
-    // What the first release did not know.
+    // Features that the first release lacked.
     var isDoubtful: Bool { false }
     mutating func served(now: Duration) {}
     mutating func failed(now: Duration) -> ClusterVerdict.Change { .none }

@@ -1,8 +1,8 @@
 import Health
 
-/// What a simulated node goes by about one backend: the rule of this release, or of the one before.
+/// A simulated node's health state for one backend, under this release's rule or the previous one's.
 protocol SimulatedVerdict {
-    /// How many members a node has to know that may check a backend.
+    /// The number of checker candidates that a node needs per backend.
     static var candidateCount: Int { get }
 
     var state: CheckHistory.State { get }
