@@ -3,15 +3,14 @@ import Backends
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// Pools whose lists of backends change while all else about them stays.
+/// Backend list updates without a full reload.
 extension ProxyServer {
-    /// Gives pools other backends.
+    /// Replaces the backend lists of some pools.
     ///
-    /// What is under way ends at the backend where it is; connections, checks and counts of backends that stay go on. It costs
-    /// as much as these pools are large, whatever others there are. Not to be called during ``reload(_:)``.
+    /// Active requests finish on their backends, and remaining backends keep their connections, health and counters.
+    /// The cost depends only on these pools' size. Must not be called during a reload.
     ///
-    /// - Parameter pools: Pools that differ from the present ones of their names in nothing but the backends; others are left
-    ///   out.
+    /// - Parameter pools: The updated pools. Any that differ in more than their backends are ignored.
     package func change(_ pools: [Pool]) async {
         let changed = self.state.withLockedValue { state in
             state.isShutDown ? [] : pools.compactMap { pool in state.change(pool).map { (supervisor: $0, pool: pool) } }
@@ -23,7 +22,7 @@ extension ProxyServer {
                 for (supervisor, pool) in changed { self.cluster.change(supervisor, to: pool.backends) }
             }
         }.get()
-        // The lists were sent to each event loop before this, so all have them when this returns.
+        // The lists are already queued on each event loop, so all have them once the heartbeat returns.
         _ = await self.heartbeat()
     }
 }

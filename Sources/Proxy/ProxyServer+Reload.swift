@@ -10,40 +10,42 @@ import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// A new configuration is in force, but for a listener that could not be opened in the end.
+/// A reload was applied, but one of its listeners could not be opened.
 package struct IncompleteReload: Error {
-    /// Why it could not be opened.
+    /// The error from opening the listener.
     package let reason: any Error
 }
 
-/// Why the data plane gets a new configuration.
+/// The trigger of a reload.
 package enum ReloadCause: Sendable {
-    /// All files are read again, and new backends get a moment for their first health checks.
+    /// A full reload: all files are read again, and new backends get time for their first health checks.
     case file
-    /// Objects outside of the file have changed: it costs as much as pools and groups of routes differ.
+    /// A dynamic configuration source changed.
     ///
-    /// One object's checks must not hold up the others: requests that find no other backend go to unchecked ones, and wait where these
-    /// do not accept yet.
+    /// The cost depends on how many pools and route groups differ.
+    ///
+    /// One object's health checks must not delay the others, so requests with no alternative go to unchecked backends
+    /// and wait until those accept connections.
     case source
 }
 
-/// A new configuration for a running data plane.
+/// Configuration reloads.
 ///
-/// What can fail comes first: opening sockets and compiling routes. Then each event loop takes pools and routes over in one
-/// step. Connections stay; a pool that did not change stays the same object; a backend that kept its name and address
-/// keeps its counters and its health; exchanges end on the pool they began on.
+/// The steps that can fail, opening sockets and compiling routes, come first. Each event loop then switches pools and
+/// routes atomically. Connections stay open, unchanged pools are kept, backends with the same name and address keep
+/// their counters and health, and exchanges finish on their original pool.
 extension ProxyServer {
-    /// Applies a configuration whole, or throws and changes nothing.
+    /// Applies a configuration's listeners and pools, or throws and changes nothing.
     ///
-    /// Only listeners and pools are applied. Not to be called again before it has returned.
+    /// Calls must not overlap.
     ///
     /// - Parameters:
-    ///   - configuration: What to serve from now on.
-    ///   - cause: What has changed.
-    /// - Throws: ``ListeningSocket/Failure`` for a listener that cannot be opened; what is wrong with the keys of sticky
-    ///   cookies; `CancellationError`. ``IncompleteReload`` when all is in force but a listener that an event loop had no room for.
+    ///   - configuration: The new configuration.
+    ///   - cause: The trigger of the reload.
+    /// - Throws: ``ListeningSocket/Failure``, an error for invalid sticky cookie keys, or `CancellationError`.
+    ///   ``IncompleteReload`` means that everything was applied except a listener that could not be registered.
     package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
-        // At the start the sockets are bound before they are open; that lasts seconds at most.
+        // At startup, wait until the bound sockets are accepting, which takes seconds at most.
         while !self.state.withLockedValue({ $0.isOpen }) { try await Task.sleep(for: .milliseconds(10)) }
         let (former, listeners) = self.state.withLockedValue {
             (FormerPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
@@ -62,13 +64,13 @@ extension ProxyServer {
         }
         let new = supervisors.filter { former.pool(of: $0) == nil }
         let replaced = former.supervisors(except: supervisors)
-        // From here on the configuration cannot be refused any more.
+        // From here on, the configuration can no longer be rejected.
         self.spans.use(collector)
         self.quic.use(quicKeys)
         let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.controlLoop.submit {
             for supervisor in new {
-                // Until other members have told their results, this node has to check the backends itself.
+                // This node checks the backends itself until other members report their results.
                 if !supervisor.shared.canServe { supervisor.checkingMembers = [self.maker.surroundings.nodeName] }
                 supervisor.start()
             }
@@ -90,7 +92,7 @@ extension ProxyServer {
                 worker.certificatesChanged(of: renewed)
             }.get()
         }
-        // First checks may have had their results before an event loop had the pools.
+        // The first health check results may have arrived before the event loops had the pools.
         try await self.controlLoop.submit { for supervisor in new { supervisor.update() } }.get()
         self.state.withLockedValue { state in
             state.serve(configuration, by: patch)
@@ -107,11 +109,13 @@ extension ProxyServer {
         if let failure { throw IncompleteReload(reason: failure) }
     }
 
-    /// Opens all listeners that can be opened, since the rest of their configuration is in force; returns the first failure.
+    /// Opens as many listeners as possible, since the rest of the configuration is live.
+    ///
+    /// Returns the first error.
     private func open(_ listeners: [BoundListener]) async -> (any Error)? {
         var failure: (any Error)?
         for bound in listeners {
-            // The node may have begun to end meanwhile.
+            // Shutdown may have started in the meantime.
             guard !self.state.withLockedValue({ $0.isClosing }) else {
                 bound.socket.close()
                 continue
@@ -125,7 +129,7 @@ extension ProxyServer {
         return failure
     }
 
-    /// Waits a moment for the first checks of pools that are new, as at the start: until then they would answer 503.
+    /// Waits briefly for the first health checks of new pools, which would otherwise respond with 503.
     private func awaitFirstResults(_ areThere: () -> Bool) async {
         let end = ContinuousClock.now + Self.firstResultsPatience
         while !areThere(), .now < end {
@@ -133,13 +137,13 @@ extension ProxyServer {
         }
     }
 
-    /// As long as a start waits at most.
+    /// The same limit as at startup.
     private static let firstResultsPatience = Duration.seconds(10)
 
     private struct ListenerPlan: Sendable {
         /// Listeners that stay open, under their new names.
         var kept: [OpenListener] = []
-        /// New settings by the old names of those that stay open.
+        /// The new settings of the kept listeners, keyed by their old names.
         var settings: [String: ListenerSettings] = [:]
         /// Listeners whose sockets were opened for this configuration.
         var fresh: [BoundListener] = []
@@ -148,7 +152,7 @@ extension ProxyServer {
         var quic: [String: [QUICSockets]] = [:]
     }
 
-    /// Reads what the settings of all listeners of a configuration are built with.
+    /// Loads the maps, OIDC keys and ban exemptions that listener settings depend on.
     func readForListeners(_ configuration: Configuration) throws {
         try self.maps.read(configuration)
         try self.signIns.readKeys(for: configuration)
@@ -206,17 +210,17 @@ extension ProxyServer {
         return plan
     }
 
-    /// What a reload read for the TLS of one pool's connections; nothing for a pool without.
+    /// The backend TLS files that a reload read for one pool; empty for a plaintext pool.
     private struct SecuredPool: Sendable {
         /// The TLS settings of a pool that is new or changed.
         var made: BackendTLS?
-        /// The TLS settings of a pool that stays, and what its files hold now.
+        /// The TLS settings of an unchanged pool, and the current contents of its files.
         var renewal: (tls: BackendTLS, files: BackendTLS.Snapshot)?
     }
 
-    /// Reads the certificates of all pools, and changes nothing.
+    /// Reads all pools' certificates without applying them.
     ///
-    /// Files are read here and not on the control loop: that would hold up everything else there.
+    /// This runs off the control loop, which file I/O would block.
     private func readCertificates(for configuration: Configuration, former: FormerPools) throws -> [SecuredPool] {
         try configuration.pools.map { pool in
             guard let present = former.supervisor(for: pool)?.shared else {
@@ -226,7 +230,7 @@ extension ProxyServer {
         }
     }
 
-    /// The supervisors for a configuration: the present one where a pool did not change, or only its list of backends.
+    /// Returns each pool's supervisor, reusing the current one if at most the backend list has changed.
     private func supervisors(
         for configuration: Configuration,
         keys: [String: KeyRing],
@@ -255,10 +259,11 @@ extension ProxyServer {
 }
 
 extension OpenListener {
-    /// Whether this socket is the one that a listener of a new configuration wants; a port of 0 is any port, so the name
-    /// decides then.
+    /// Whether this socket can serve a listener of the new configuration.
     ///
-    /// `isPassed`: Whether systemd passed a socket for it, which counts before its address.
+    /// With port 0, the names must match.
+    ///
+    /// `isPassed` means that systemd passed a socket for the listener, which takes precedence over its address.
     fileprivate func isListening(for listener: Listener, isPassed: Bool) -> Bool {
         guard self.acceptor?.isBroken == false, (self.configured.sessions == nil) == (listener.sessions == nil) else {
             return false

@@ -12,10 +12,10 @@ package import Routing
 import Statistics
 package import Systemd
 
-/// The data plane of one node: listeners, event loops, pools.
+/// A node's data plane: its listeners, event loops and pools.
 ///
-/// Life: ``start()``, ``beginAccepting()`` once requests can be served, then traffic, then ``stopAccepting()``,
-/// ``drain(deadline:)`` and ``shutdown()``. What runs on the event loops is built here once and then belongs to them.
+/// The lifecycle is ``start()``, ``beginAccepting()`` once requests can be served, ``stopAccepting()``,
+/// ``drain(deadline:)`` and ``shutdown()``. Per-loop state is built here and then owned by its event loop.
 package final class ProxyServer: Sendable {
     let workers: [Worker]
     let controlLoop: any EventLoop
@@ -23,10 +23,12 @@ package final class ProxyServer: Sendable {
     let maker: SupervisorMaker
     /// The sockets that systemd passed.
     let inherited: [InheritedSocket]
-    /// Those of them that can serve HTTP/3, by their names.
+    /// The inherited sockets that can serve HTTP/3, by name.
     let inheritedQUIC: [String: [QUICSockets]]
     package let quic: QUICShared
-    /// What the cluster's reports and decisions are for; only to be called on the control event loop.
+    /// Applies the cluster's health reports and overrides.
+    ///
+    /// Use it only on the control event loop.
     package let cluster: ClusterSide
     /// The token buckets of all rate limits; they outlive a reload.
     let buckets = BucketTable(salt: .random(in: .min ... .max))
@@ -34,55 +36,53 @@ package final class ProxyServer: Sendable {
     let clientCounts = ClientCounts()
     package let bans: BanBook
     package let signIns: SignIns
-    /// As of the configuration whose listeners are being built.
+    /// The addresses exempt from bans in the configuration being compiled.
     let neverBanned = NIOLockedValueBox<[AddressRange]>([])
-    /// Clients that limits turned away, until the log tells of them.
+    /// Limit rejections that have not been logged yet.
     let refused = NIOLockedValueBox(RefusedClients())
-    /// What the log has of certificates that are about to expire: once a day.
+    /// Limits certificate expiry warnings to one a day.
     let expiries = NIOLockedValueBox(ToldReasons(interval: 86_400))
     /// The cache of checked passwords and tokens; it outlives a reload, too.
     let findings = ProofCache()
-    /// The tables that values of requests are looked up in.
+    /// The lookup tables configured as `maps`.
     let maps = MapShelf()
-    /// Certificates that the node orders.
+    /// The certificates obtained through ACME.
     package let issued = IssuedCertificates()
-    /// The node's identity in ``LoopMark``: a random one, since names may be the same elsewhere.
+    /// The node's ID in ``LoopMark``.
+    ///
+    /// It is random because node names may repeat across clusters.
     let loopIdentity = "apus-\(String(UInt64.random(in: .min ... .max), radix: 36))"
     /// The limit on all requests; nil for none.
     let requests: Slots?
     /// The limit on all client connections.
     let clients: Slots
-    /// What that limit depends on.
+    /// The inputs of the connection limit.
     let room: NIOLockedValueBox<Room>
     let stickyKeys: StickyKeys
     let accessLogs: NIOLockedValueBox<AccessLogs>
-    /// What all access logs lost, one after the other.
+    /// The access log's loss counters, accumulated across reloads.
     let accessLogCounts: LogCounts
-    /// Gets the spans of all event loops.
     let spans: SpanExporter
-    /// The program's version, for others that are told about this node.
+    /// The Apus version reported to external systems.
     let version: String
     let state: NIOLockedValueBox<State>
 
-    /// What is served and what is open; changed by ``start()``, a reload and the end.
+    /// The current configuration and listeners, changed at startup, reload and shutdown.
     struct State {
         private(set) var configuration: Configuration
-        /// nil until somebody asks.
         private var describedListeners: [ListenerReport]?
-        /// In the configuration's order.
+        /// One per pool, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
-        /// nil until somebody asks.
         private var judgedPools: [PoolShared]?
-        /// By name.
         private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
-        /// Sockets that are bound and from which nobody accepts yet.
+        /// Sockets that are bound but not yet accepting.
         var bound: [BoundListener] = []
-        /// The one that is being registered with its event loop.
+        /// The listener that is being registered with its event loop.
         var opening: BoundListener?
         /// Whether the listeners are closed or being closed.
         var isClosing = false
-        /// The source of all random choices made later.
+        /// Seeds the supervisors created by later reloads.
         var random: FastGenerator
         var isShutDown = false
 
@@ -91,7 +91,7 @@ package final class ProxyServer: Sendable {
             self.poolIndices = Dictionary(uniqueKeysWithValues: configuration.pools.enumerated().map { ($1.name, $0) })
         }
 
-        /// Notes what a reload has put in force.
+        /// Records the configuration and supervisors applied by a reload.
         mutating func serve(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
             let displaced = patch.displaced(in: self.supervisors).map(\.shared)
             for pool in displaced { self.poolIndices[pool.settings.name] = nil }
@@ -107,7 +107,9 @@ package final class ProxyServer: Sendable {
             pool.pool.healthCheck != nil || pool.settings.isCritical
         }
 
-        /// Notes a pool's other backends, and returns its supervisor; nil where they are the same, or more than they differs.
+        /// Stores a pool's new backends and returns its supervisor.
+        ///
+        /// Returns nil unless only the backends differ.
         mutating func change(_ pool: Pool) -> PoolSupervisor? {
             guard let index = self.poolIndices[pool.name], pool.isSame(as: self.configuration.pools[index]),
                 pool != self.configuration.pools[index]
@@ -116,20 +118,21 @@ package final class ProxyServer: Sendable {
             return self.supervisors[index]
         }
 
-        /// What the event loops share of each pool, in the configuration's order.
         var pools: [PoolShared] { self.supervisors.map(\.shared) }
 
-        /// Those that readiness depends on, which is asked for ten times a second: with health checks, or critical.
+        /// Returns the health-checked and critical pools.
+        ///
+        /// Cached because readiness is polled ten times a second.
         mutating func poolsOfReadiness() -> [PoolShared] {
             let pools = self.judgedPools ?? self.pools.filter(Self.isJudged)
             self.judgedPools = pools
             return pools
         }
 
-        /// Whether all that was bound at the start is open.
+        /// Whether all listeners bound at startup are accepting.
         var isOpen: Bool { self.bound.isEmpty && self.opening == nil }
 
-        /// What the configuration says of listeners, for reports.
+        /// Returns the configuration part of each listener's report.
         mutating func describeListeners() -> [ListenerReport] {
             if let all = self.describedListeners { return all }
             let pools = self.configuration.pools.map(\.name)
@@ -138,7 +141,6 @@ package final class ProxyServer: Sendable {
             return all
         }
 
-        /// The next listener to open.
         mutating func takeBound() -> BoundListener? {
             guard !self.isClosing, !self.bound.isEmpty else { return nil }
             self.opening = self.bound.removeFirst()
@@ -146,23 +148,23 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Builds the data plane; nothing is opened but the access log.
+    /// Builds the data plane, opening nothing but the access log.
     ///
     /// - Parameters:
-    ///   - configuration: What to serve.
+    ///   - configuration: The initial configuration.
     ///   - nodeName: The node's name for `Proxy-Status`.
-    ///   - loops: Begins the event loops of the data plane.
-    ///   - controlLoop: Where health is watched.
-    ///   - logger: For what operators can act on.
+    ///   - loops: Creates the data plane's event loops.
+    ///   - controlLoop: The event loop for health checks.
+    ///   - logger: The operator log.
     ///   - inherited: The sockets that systemd passed.
     ///   - stickyKeys: The keys of pools with sticky cookies.
-    ///   - quic: The keys of HTTP/3, and the names that its connections have.
-    ///   - version: The program's version.
-    ///   - failedToConnect: Called with backends that no connection reaches, at most once a second for each; returns at once.
-    ///   - now: The monotonic time by which the health of backends is judged.
-    ///   - seed: The seed of all random choices of this node.
-    /// - Throws: What is wrong with a pool's certificates or with the keys of sticky cookies; the system's error for event loops
-    ///   that get no descriptors. An access log that cannot be opened is tried again, and told of by ``reviewAccessLog()``.
+    ///   - quic: The HTTP/3 keys and node identity.
+    ///   - version: The Apus version.
+    ///   - failedToConnect: Called at most once a second per unreachable backend. Must not block.
+    ///   - now: The monotonic clock for backend health.
+    ///   - seed: The seed for all of this node's random choices.
+    /// - Throws: An error for invalid pool certificates or sticky cookie keys, or for exhausted descriptors. An access
+    ///   log that cannot be opened is retried, and reported by ``reportAccessLogProblems()``.
     package init(
         configuration: Configuration,
         nodeName: String,
@@ -186,7 +188,7 @@ package final class ProxyServer: Sendable {
         self.accessLogCounts = counts
         self.accessLogs = NIOLockedValueBox(AccessLogs(present: accessLog))
         let answers = AnswerBook(nodeName: nodeName)
-        // Comes first since it may throw: nothing runs yet that would have to be stopped.
+        // Do the throwing work first, while nothing is running that would need to be stopped.
         let keys = try stickyKeys(configuration)
         let secured = try configuration.pools.map { try BackendTLS.made(for: $0, logger: logger) }
         self.spans = SpanExporter(logger: logger)
@@ -228,7 +230,7 @@ package final class ProxyServer: Sendable {
             worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
         }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))
-        // Before anything runs: decisions that were kept hold from the moment they are read.
+        // Register the pools now, so that persisted overrides apply as soon as they are loaded.
         self.cluster.setPools(ListPatch(all: supervisors))
     }
 
@@ -261,9 +263,9 @@ package final class ProxyServer: Sendable {
         }.get()
     }
 
-    /// Begins to accept on all listeners that are bound.
+    /// Starts accepting on all bound listeners.
     ///
-    /// - Throws: What keeps one from being registered with its event loop; all are closed then.
+    /// - Throws: The error from registering a listener with its event loop, after closing all listeners.
     package func beginAccepting() async throws {
         while let bound = self.state.withLockedValue({ $0.takeBound() }) {
             do {
@@ -276,7 +278,7 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Remembers a listener that was just opened; closes it where the node has begun to end.
+    /// Records a newly opened listener, or closes it if shutdown has started.
     func keep(_ open: OpenListener) async {
         let isClosing = self.state.withLockedValue { state in
             state.opening = nil
@@ -295,23 +297,22 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Names of listeners whose socket broke, so that they accept no more.
+    /// The names of listeners whose sockets have failed.
     package var brokenListeners: [String] {
         self.state.withLockedValue { $0.listeners }.filter { $0.acceptor?.isBroken ?? false }.map(\.name)
     }
 
-    /// Waits until every event loop has run a task, and the control loop too, which checks backends and serves the cluster and
-    /// operators.
+    /// Waits until every data plane event loop and the control loop have run a task.
     ///
-    /// - Returns: Whether all of them answered; it does not return while one hangs.
+    /// - Returns: Whether all responded. The call does not return while a loop is stuck.
     package func isAlive() async -> Bool {
         guard await self.heartbeat() else { return false }
         return (try? await self.controlLoop.submit {}.get()) != nil
     }
 
-    /// Waits until every event loop has run a task.
+    /// Waits until every data plane event loop has run a task.
     ///
-    /// - Returns: Whether all of them answered; it does not return while one hangs.
+    /// - Returns: Whether all responded. The call does not return while a loop is stuck.
     package func heartbeat() async -> Bool {
         for worker in self.workers {
             guard (try? await worker.eventLoop.submit {}.get()) != nil else { return false }
@@ -319,9 +320,11 @@ package final class ProxyServer: Sendable {
         return true
     }
 
-    // MARK: End
+    // MARK: Shutdown
 
-    /// Closes the listeners; connections go on, and each response from now on ends its connection.
+    /// Closes the listeners.
+    ///
+    /// Existing connections close after their next response.
     package func stopAccepting() async {
         let (open, bound) = self.state.withLockedValue { state in
             state.isClosing = true
@@ -333,20 +336,19 @@ package final class ProxyServer: Sendable {
             return before
         }
         for listener in bound { listener.socket.close() }
-        // Draining begins before the sockets close, so that answers given meanwhile say that their connection ends.
+        // Start draining before the sockets close, so that responses sent meanwhile have `Connection: close`.
         for worker in self.workers {
             try? await worker.eventLoop.submit { worker.beginDraining() }.get()
         }
         for listener in open { await listener.close { _ = await self.heartbeat() } }
     }
 
-    /// Waits until no client connection is left, or the deadline.
+    /// Waits until all client connections have closed or the deadline passes.
     ///
-    /// A connection between two requests is closed once its client was silent for a second: a request that is on its way
-    /// at the moment of closing would be lost. Streams of tcp listeners end by themselves or at the deadline: nobody but
-    /// their sides can tell whether they are done.
+    /// Keep-alive connections are closed only after one idle second, to avoid losing a request in transit. TCP streams
+    /// run until they end or the deadline passes, since only their endpoints know when they are done.
     ///
-    /// - Returns: Exchanges and streams that were still under way at the deadline.
+    /// - Returns: The number of exchanges and streams still active at the deadline.
     package func drain(deadline: ContinuousClock.Instant) async -> Int {
         while true {
             var connections = 0
@@ -364,10 +366,12 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Nanoseconds of silence after which a client is taken not to be sending.
+    /// Nanoseconds of inactivity after which a draining connection is closed.
     private static let quiet: UInt64 = 1_000_000_000
 
-    /// Ends all that is left and writes the rest of the access log; a second call does nothing.
+    /// Closes everything and flushes the access log.
+    ///
+    /// Further calls do nothing.
     package func shutdown() async {
         let (wasShutDown, supervisors) = self.state.withLockedValue { state in
             defer { state.isShutDown = true }

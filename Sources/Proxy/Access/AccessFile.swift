@@ -1,9 +1,9 @@
 import Certificates
 import NIOConcurrencyHelpers
 
-/// A file of users or keys, parsed into the form that requests are checked with; read again when it changes.
+/// A parsed password or key file that is reloaded when it changes.
 final class AccessFile<Content: Sendable>: WatchedFiles {
-    /// What was parsed from one version of the file.
+    /// The parsed content of one version of the file.
     struct Snapshot: Sendable {
         var content: Content
         /// A different number each time the file is read.
@@ -15,12 +15,12 @@ final class AccessFile<Content: Sendable>: WatchedFiles {
     private let read: @Sendable ([UInt8]) throws -> Content
     private let box: NIOLockedValueBox<Snapshot>
 
-    /// Reads a file; blocks.
+    /// Reads and parses a file, blocking the calling thread.
     ///
     /// - Parameters:
-    ///   - path: Where it is.
-    ///   - read: Parses the file's bytes; throws what is wrong with them.
-    /// - Throws: ``TLSFault`` for a file that cannot be used.
+    ///   - path: The path of the file.
+    ///   - read: Parses the file's bytes, and throws if they are invalid.
+    /// - Throws: ``TLSFault`` if the file is unreadable or invalid.
     init(_ path: String, read: @escaping @Sendable ([UInt8]) throws -> Content) throws {
         self.path = path
         self.read = read
@@ -30,7 +30,7 @@ final class AccessFile<Content: Sendable>: WatchedFiles {
         )
     }
 
-    /// What was parsed when the file was last read.
+    /// The most recently loaded content.
     var present: Snapshot { self.box.withLockedValue { $0 } }
 
     func load() throws {

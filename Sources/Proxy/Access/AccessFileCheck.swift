@@ -3,26 +3,26 @@ package import ApusConfiguration
 import Base
 import Certificates
 
-/// Checks and parses the files of users (`basic_auth`) and keys (`jwt`).
+/// Validates and parses password files (`basic_auth`) and key files (`jwt`).
 package enum AccessFileCheck {
-    /// What is wrong with a file, or with a hash that stands in the configuration; empty when it can be used.
+    /// Validates a file, or a password hash given inline in the configuration.
     ///
-    /// - Parameter file: The file and its use.
-    /// - Returns: Each problem with its remedy.
+    /// - Parameter file: The file and its purpose.
+    /// - Returns: Each problem with its remedy; empty if the file is valid.
     package static func problems(of file: ConfiguredFile) -> [FileProblem] {
         do {
             switch file {
             case .users(let path):
                 let users = try self.users(try FileContent(path: path).bytes, path)
                 guard users.count > 0 else {
-                    return [FileProblem("\(path): has no users, so nobody gets in", isWarning: true)]
+                    return [FileProblem("\(path): has no users, so all requests are rejected", isWarning: true)]
                 }
                 return FileStamp(path: path)?.isReadableByAll == true
-                    ? [FileProblem("\(path): everybody may read these hashes; chmod o-r it", isWarning: true)] : []
+                    ? [FileProblem("\(path): password file is world-readable; run chmod o-r", isWarning: true)] : []
             case .tokenKeys(let path): _ = try self.keys(try FileContent(path: path).bytes, path)
             case .passwordHash(let text):
                 guard PasswordHash(text) == nil else { break }
-                return [FileProblem("must be the hash of a password, as apus passwd and htpasswd -nB write it")]
+                return [FileProblem("must be a password hash; generate one with apus passwd or htpasswd -nB")]
             default: break
             }
         } catch {

@@ -4,18 +4,20 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// `forward_auth`: a service that is asked about each request, with the request's own fields.
+/// Implements `forward_auth`: an external service authorizes each request based on its headers.
 struct AuthService: Sendable {
-    /// Fields of its answer that backends get.
+    /// The auth response headers that are copied to the backend request.
     private let copiedNames: [String]
     private let path: String
-    /// Nil where the service gets the client's.
+    /// The `Host` of the subrequest.
+    ///
+    /// Nil uses the client's.
     private let host: String?
     private let signIn: SignIn?
     private let signInReaders: SignInReaders
-    /// Names of the client's fields that it gets, in lower case; nil for all.
+    /// Lowercase names of the request headers to send to the service, or nil for all.
     private let sentNames: Set<String>?
-    /// The fields in which it finds the URL that the client asked for.
+    /// The headers that carry the original method and URL.
     private let places: [Place]
     private let router: Router
 
@@ -30,7 +32,7 @@ struct AuthService: Sendable {
         self.router = try Router([Route(ofAllTo: service.pool)])
     }
 
-    /// A copy of the listener for requests to the service: its only route leads to the service's pool, and no limit counts them.
+    /// Returns a copy of the listener for subrequests, with a single route to the service's pool and no limits.
     func listener(_ listener: LoopListener) -> LoopListener {
         let own = listener.copy(with: self.router)
         own.pools = listener.pools
@@ -40,10 +42,10 @@ struct AuthService: Sendable {
 
     // MARK: The request to the service
 
-    /// The request to the service: a GET with all fields of the client's request but those about its body and its connection.
+    /// Builds the auth subrequest: a GET with the client's headers, except body and hop-by-hop headers.
     ///
-    /// Method, URI and URL of the client's request are added in the fields that Traefik, Caddy and the documented settings of
-    /// nginx use; a service that is known gets only those that it reads, since its buffer may be small and the URL long.
+    /// The original method, URI and URL are added in the headers that Traefik, Caddy and the documented nginx setups
+    /// use. A known service gets only the ones it reads, because a long URL could overflow its header buffer.
     func question(about request: RequestView) -> ByteBuffer {
         let (parser, bytes) = (request.parser, request.bytes)
         var head = ByteBuffer(string: "GET \(self.path) HTTP/1.1\r\nHost: ")
@@ -51,7 +53,7 @@ struct AuthService: Sendable {
         head.writeString("\r\nConnection: close\r\n")
         for index in 0..<parser.fieldCount {
             let field = parser.field(index)
-            // The service might believe what the client says there of itself.
+            // Drop client-supplied identity headers, which the service might trust.
             if request.proven?.names.contains(field.name.slice(of: bytes)) == true { continue }
             if self.isAsked(field, bytes) { head.writeBytes(field.line.slice(of: bytes)) }
         }
@@ -70,7 +72,7 @@ struct AuthService: Sendable {
         return head
     }
 
-    /// A field that tells the service what the client asked for.
+    /// A header that describes the original request to the service.
     private enum Place: String, CaseIterable {
         case forwardedMethod = "X-Forwarded-Method"
         case forwardedURI = "X-Forwarded-Uri"
@@ -92,11 +94,11 @@ struct AuthService: Sendable {
         }
     }
 
-    /// Path and query as the backend gets them, and the whole URL.
+    /// Returns the path and query as sent to the backend, and the absolute URL.
     private static func places(of request: RequestView) -> (uri: [UInt8], url: [UInt8]) {
         let head = request.parser.request
         let origin = Array("\(request.client.scheme)://\(Self.host(of: request))".utf8)
-        // OPTIONS may ask about the server as a whole, whose URL has no path (RFC 9110 section 7.1).
+        // `OPTIONS *` targets the whole server, so its URL has no path (RFC 9110 section 7.1).
         let hasPath = head.form != .asterisk && !head.path.isEmpty
         if head.method == .options, !hasPath, !head.hasQuery { return (Array("*".utf8), origin) }
         var uri = Array(request.path)
@@ -106,15 +108,14 @@ struct AuthService: Sendable {
 
     private static let forwardedHost = RequestField("x-forwarded-host")
 
-    /// The host that the client asked for; where trusted proxies have forwarded the request, the first of them tells it.
+    /// Returns the original host: the first `X-Forwarded-Host` from a trusted proxy, or else the request's host.
     private static func host(of request: RequestView) -> String {
         self.forwardedHost.withFirst(in: request) { value in
             String(decoding: (value ?? request.askedHost).prefix { $0 != UInt8(ascii: ",") }, as: UTF8.self)
         }
     }
 
-    /// Fields that the service does not get: those about a body, conditions on the answer, and fields that this node writes
-    /// itself.
+    /// Headers not sent to the service: body headers, conditional headers and those that Apus sets itself.
     private static let ownNames: Set<String> = [
         "if-match", "if-none-match", "if-modified-since", "if-unmodified-since", "if-range", "range", "content-type",
         "content-encoding", "x-original-method", "x-original-url", "x-original-uri", "accept-encoding",
@@ -133,9 +134,9 @@ struct AuthService: Sendable {
         }
     }
 
-    // MARK: The service's answer
+    // MARK: The service's response
 
-    /// What its answer means for a request.
+    /// Maps the service's response to a verdict on the request.
     func verdict(_ answer: ServiceAnswer, about request: RequestView) -> Authentication.Verdict {
         let cookies = answer.fields.filter { $0.name.lowercased() == "set-cookie" }
         switch answer.status {
@@ -150,7 +151,7 @@ struct AuthService: Sendable {
             let host = Self.host(of: request)
             return .answered(signIn.redirect(request, from: host, uri: uri, url: url, cookies), cause: answer.cause)
         case 301, 302, 303, 307, 308:
-            // A program would take the page to which it is led for what it has asked for.
+            // An API client would follow the redirect and mistake the login page for the requested resource.
             if !self.signInReaders.include(request) { return .refused(cause: answer.cause, challenge: nil) }
         case 300..<500: break
         default: return .unknown(answer.cause)

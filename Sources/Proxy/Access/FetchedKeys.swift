@@ -4,32 +4,30 @@ import Certificates
 import HTTPWire
 import NIOConcurrencyHelpers
 
-/// The keys that tokens are verified with, fetched from a URL.
+/// JWT verification keys fetched from a JWKS URL.
 ///
-/// They are fetched again at intervals, and sooner when a token names a key that is missing.
+/// The keys are refreshed periodically, and sooner when a token names an unknown key.
 final class FetchedKeys: Sendable {
     private struct State {
         var present: AccessFile<KeySet>.Snapshot?
-        /// The `ETag` of the present keys.
+        /// The `ETag` of the current keys.
         var tag: String?
-        /// When the keys were last requested.
         var asked: ContinuousClock.Instant?
-        /// Whether the last answer could not be used, or a token named a missing key, so that the next request is due sooner.
+        /// Whether the last fetch failed or a token named an unknown key.
         var isWanting = true
         var hasFailed = false
     }
 
-    /// Time between two requests to the URL: while all is well, and while keys are missing.
+    /// The refresh interval: `long` normally, `short` while keys are missing.
     private static let intervals = (long: Duration.seconds(300), short: Duration.seconds(10))
 
-    /// Where the keys are fetched from.
     let url: String
     private let address: WebAddress
     private let state = NIOLockedValueBox(State())
 
-    /// The keys of a URL, which are not fetched yet.
+    /// Validates the URL without fetching it.
     init(_ url: String) throws(TLSFault) {
-        guard let address = WebAddress(url) else { throw TLSFault(url, "is no URL of http or https") }
+        guard let address = WebAddress(url) else { throw TLSFault(url, "is not an http or https URL") }
         self.url = url
         self.address = address
     }
@@ -37,10 +35,10 @@ final class FetchedKeys: Sendable {
     /// The keys; nil until they have been fetched once.
     var present: AccessFile<KeySet>.Snapshot? { self.state.withLockedValue { $0.present } }
 
-    /// Notes that a token names a missing key: the URL may have new ones.
+    /// Schedules an early refresh because a token named an unknown key.
     func noteMissing() { self.state.withLockedValue { $0.isWanting = true } }
 
-    /// Fetches the keys if that is due.
+    /// Fetches the keys if a refresh is due.
     func refresh(by client: HTTPClient) async -> FileChange {
         let (isDue, tag) = self.state.withLockedValue { state -> (Bool, String?) in
             let now = ContinuousClock.now
@@ -73,7 +71,7 @@ final class FetchedKeys: Sendable {
                 throw HTTPClient.Failure(text: error.text)
             }
         case 304: break
-        default: throw HTTPClient.Failure(text: "is answered with status \(answer.status)")
+        default: throw HTTPClient.Failure(text: "returned status \(answer.status)")
         }
         let new = keys
         return self.state.withLockedValue { state in

@@ -3,14 +3,13 @@ import HTTPWire
 import NIOCore
 
 extension InnerConnection {
-    /// Sends a request, which must ask for its connection to be closed.
+    /// Sends a subrequest, which must have `Connection: close`.
     ///
     /// - Parameters:
-    ///   - request: Its head; it has no body.
-    ///   - client: The client on whose behalf the request is sent; the request's `X-Forwarded-Method` and similar fields are
-    ///     trusted.
-    ///   - listener: The listener that receives it.
-    ///   - ended: Called with the answer in a later iteration of the event loop; with nil when there is none, or it is too long.
+    ///   - request: The request head. There is no body.
+    ///   - client: The client of the main request. The subrequest's `X-Forwarded-*` headers are trusted.
+    ///   - listener: The listener that handles the subrequest.
+    ///   - ended: Called in a later event loop iteration with the response, or nil if it is missing or too large.
     static func send(
         _ request: ByteBuffer,
         for client: ClientConnection,

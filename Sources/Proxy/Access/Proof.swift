@@ -6,42 +6,43 @@ import EventLoops
 import HTTPWire
 import Routing
 
-/// What a client sends to prove who it is: a password or a token.
+/// A password or token sent by a client.
 struct Proof: Sendable {
-    /// The result of checking a proof.
     enum Finding: Sendable {
-        /// It is valid, and its client is this one; nil where the proof itself says who that is.
+        /// The credential is valid.
+        ///
+        /// The identity is nil if the credential's `client` already has it.
         case good(ProvenClient?)
-        /// It is not valid, for this reason.
+        /// The credential is invalid for the given reason.
         case bad(String)
-        /// It cannot be checked yet, for this reason.
+        /// The credential cannot be verified yet for the given reason.
         case unclear(String)
     }
 
-    /// A keyed hash of the proof and of what it is compared with, from which neither can be derived.
+    /// The cache key: an HMAC of the credential and the data it is verified against, which reveals neither.
     let key: [UInt8]
-    /// Who the client is if the proof is valid.
+    /// The client's identity if the credential is valid.
     let client: ProvenClient
-    /// Checks the proof, which may take long; also returns for how many nanoseconds the result is valid.
+    /// Verifies the credential, which may be slow, and returns the result with its cache lifetime in nanoseconds.
     let examine: @Sendable () -> (Finding, lifetime: UInt64)
 }
 
-/// A kind of authentication that needs a proof in each request.
+/// An authentication scheme that requires a credential in every request.
 protocol ProofGate: Sendable {
     var findings: ProofCache { get }
 
-    /// The proof in a request; nil when there is none.
+    /// Returns the request's credential, if any.
     ///
-    /// `token`: What its query had by the name that is for tokens; nil for nothing.
+    /// `token` is the value of the token query parameter, if any.
     func proof(in request: RequestView, token: [UInt8]?) -> Proof?
 
-    /// The value of `WWW-Authenticate` for a client that is refused; `isWrong`: whether its request had a proof.
+    /// Returns the `WWW-Authenticate` value for a rejected request.
     func challenge(isWrong: Bool) -> String
 }
 
-/// `basic_auth`: names and passwords.
+/// Implements `basic_auth`: HTTP Basic authentication.
 struct PasswordGate: ProofGate {
-    /// Nanoseconds for which the result is kept for a right password, and for a wrong one.
+    /// Cache lifetimes in nanoseconds for a correct and an incorrect password.
     private static let lifetimes: (right: UInt64, wrong: UInt64) = (300_000_000_000, 10_000_000_000)
 
     let findings: ProofCache
@@ -50,12 +51,12 @@ struct PasswordGate: ProofGate {
     private let realm: String
     private let field = RequestField("authorization")
 
-    /// `findings`: The cache of results, which also reads the files; throws for one that cannot be used.
+    /// Loads the users through the cache, and throws if the password file is invalid.
     init(_ passwords: Route.Passwords, findings: ProofCache) throws {
         var own = PasswordBook()
         for (name, text) in passwords.users {
             guard let hash = PasswordHash(text) else {
-                throw TLSFault("basic_auth.users.\(name)", "is not the hash of a password")
+                throw TLSFault("basic_auth.users.\(name)", "is not a valid password hash")
             }
             own.add(name, hash)
         }
@@ -92,8 +93,8 @@ struct PasswordGate: ProofGate {
         ) {
             switch users.check(credentials) {
             case .right: (.good(nil), Self.lifetimes.right)
-            case .wrongPassword: (.bad("the password is wrong"), Self.lifetimes.wrong)
-            case .unknownUser: (.bad("there is no such user"), Self.lifetimes.wrong)
+            case .wrongPassword: (.bad("wrong password"), Self.lifetimes.wrong)
+            case .unknownUser: (.bad("unknown user"), Self.lifetimes.wrong)
             }
         }
     }
@@ -101,26 +102,26 @@ struct PasswordGate: ProofGate {
     func challenge(isWrong: Bool) -> String { "Basic realm=\"\(self.realm)\", charset=\"UTF-8\"" }
 }
 
-/// `jwt`: JSON Web Tokens.
+/// Implements `jwt`: authentication with JSON Web Tokens.
 struct TokenGate: ProofGate {
-    /// How long the result is kept: seconds for a good token, nanoseconds for a bad one, which may become valid as soon as a
-    /// clock has moved.
+    /// Cache lifetimes: seconds for a valid token, nanoseconds for an invalid one, which may become valid soon.
     private static let lifetimes: (good: Double, bad: UInt64) = (300, 1_000_000_000)
 
     let findings: ProofCache
     private let keys: @Sendable () -> AccessFile<KeySet>.Snapshot?
-    /// Called when a token names a key that is missing.
     private let missesKey: @Sendable () -> Void
     private let rules: TokenRules
     private let cookie: [UInt8]?
     private let claims: [Route.HeaderLine]
-    /// The `openid` beside it, whose `allow` holds for tokens too.
+    /// The route's `openid` settings, whose `allow` also applies to bearer tokens.
     private let signIn: Route.OpenID?
-    /// Stands for what a token must have and what is taken from it: routes with other rules may have the same keys.
+    /// A digest of the validation rules and claim headers.
+    ///
+    /// It is part of the cache key because routes may share keys.
     private let mark: [UInt8]
     private let field = RequestField("authorization")
 
-    /// `findings`: The cache of results, which also reads the files; throws for one that cannot be used.
+    /// Loads the keys through the cache, and throws if the key file is invalid.
     init(_ tokens: Route.Tokens, findings: ProofCache, beside signIn: Route.OpenID? = nil) throws {
         (self.findings, self.signIn) = (findings, signIn)
         switch tokens.keys {
@@ -140,7 +141,7 @@ struct TokenGate: ProofGate {
         )
         self.cookie = tokens.cookie.map { Array($0.utf8) }
         self.claims = tokens.claimHeaders
-        // Results by the rules of `openid` are this gate's alone.
+        // Results that depend on `openid` rules must not be shared with other authenticators.
         let own = signIn == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
         let lists = [tokens.issuers, tokens.audiences, self.claims.flatMap { [$0.name, $0.value] }, own]
         self.mark = findings.key(
@@ -161,10 +162,10 @@ struct TokenGate: ProofGate {
             }
         guard let text = sent ?? token else { return nil }
         guard let keys = self.keys() else {
-            return Proof(key: [], client: ProvenClient()) { (.unclear("the keys of tokens are not there yet"), 0) }
+            return Proof(key: [], client: ProvenClient()) { (.unclear("JWKS not fetched yet"), 0) }
         }
         let (rules, claims, missesKey, signIn) = (self.rules, self.claims, self.missesKey, self.signIn)
-        // Each file, and each reload, has generations of its own, so a result never counts for other keys.
+        // The generation differs per file and reload, so a cached result never applies to other keys.
         let key = self.findings.key("token", [Array("\(keys.generation)".utf8), self.mark, text])
         return Proof(key: key, client: ProvenClient()) {
             let now = Int(WallClock.seconds)
@@ -172,7 +173,7 @@ struct TokenGate: ProofGate {
                 let token = try SignedToken(text, keys: keys.content, rules: rules, now: now)
                 let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.lifetimes.good
                 if let signIn, !token.claims.meet(signIn) {
-                    return (.bad("the token is not among those of allow"), Self.lifetimes.bad)
+                    return (.bad("access denied: token claims do not match allow"), Self.lifetimes.bad)
                 }
                 var lines: [FieldLine] = claims.compactMap { claim in
                     token.claim(claim.value)?.fieldText.map { (claim.name, Array($0.utf8)) }

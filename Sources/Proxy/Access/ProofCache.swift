@@ -9,22 +9,22 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// The results of checking passwords and tokens, cached for all event loops and across reloads.
+/// Caches password and token verification results across event loops and reloads.
 ///
-/// Checking a password takes tens of milliseconds by design. So it is done on threads of its own, once for all requests that show
-/// the same password at a time, and the result is kept for a while. Clients are served in turn, so that one who guesses passwords
-/// does not delay the others. Neither passwords nor tokens are kept, only keyed hashes of them.
+/// Password hashing takes tens of milliseconds by design, so it runs on dedicated threads, and concurrent requests with
+/// the same password share one check. Clients are served round-robin, so a brute-force attack does not delay other
+/// clients. Only HMACs of the credentials are stored.
 final class ProofCache: Sendable {
     private enum Entry {
         case known(Proof.Finding, until: UInt64)
-        /// The proof is being checked; these callbacks wait for the result.
+        /// Verification is in progress, and these callbacks wait for the result.
         case sought([@Sendable (Proof.Finding?) -> Void])
     }
 
     private struct State {
         var entries: [[UInt8]: Entry] = [:]
         var soughtCount = 0
-        /// Proofs that wait to be checked, by the client's address.
+        /// Credentials awaiting verification, queued by client address.
         var queue = TurnQueue<IPAddress?, Proof>(limit: ProofCache.clientMax)
         var files: [WeakFile] = []
         var fetched: [WeakKeys] = []
@@ -40,15 +40,15 @@ final class ProofCache: Sendable {
         weak var file: (any WatchedFiles & AnyObject)?
     }
 
-    /// The most proofs that may wait to be checked: more would take longer than any client waits.
-    private static let soughtMax = 4_096
-    /// The most proofs of one client that may wait.
-    private static let clientMax = 32
-    /// The most results that are kept.
-    private static let entriesMax = 65_536
-    /// The threads that check proofs.
+    /// The queue limit.
     ///
-    /// They are never stopped, so that every request gets its result until the process ends.
+    /// A longer queue would outlast any client's timeout.
+    private static let soughtMax = 4_096
+    private static let clientMax = 32
+    private static let entriesMax = 65_536
+    /// The threads that verify credentials.
+    ///
+    /// They are never stopped, so every request gets its result until the process exits.
     private static let threads: NIOThreadPool = {
         let threads = NIOThreadPool(numberOfThreads: max(1, System.coreCount / 2))
         threads.start()
@@ -60,28 +60,24 @@ final class ProofCache: Sendable {
     )
     private let state = NIOLockedValueBox(State())
 
-    /// A keyed hash of some texts, which nobody outside this process can compute.
+    /// Returns an HMAC of the byte strings under a random per-process key.
     func key(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
-        // Each text follows its length, so that two different lists never give the same input.
+        // Length prefixes keep different lists from producing the same input.
         self.codes.code(of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 })
     }
 
-    /// The cached result for a proof; nil when there is none that is still valid.
+    /// Returns the unexpired cached result for a credential, if any.
     ///
-    /// `now`: Nanoseconds of the monotonic clock.
+    /// `now` is monotonic time in nanoseconds.
     func finding(of proof: Proof, now: UInt64) -> Proof.Finding? {
         self.state.withLockedValue { state in
             if case .known(let finding, let until)? = state.entries[proof.key], now < until { finding } else { nil }
         }
     }
 
-    /// Checks a proof, or waits for a check of the same proof that is under way.
+    /// Verifies a credential, or joins a verification of the same credential that is in progress.
     ///
-    /// - Parameters:
-    ///   - proof: The password or token.
-    ///   - client: The address of the client that sent it.
-    ///   - now: Nanoseconds of the monotonic clock.
-    ///   - tell: Called with the result, on any thread; with nil when too many proofs wait already.
+    /// `now` is monotonic time in nanoseconds. `completion` is called on any thread, with nil if the queue is full.
     func examine(_ proof: Proof, of client: IPAddress?, now: UInt64, tell: @escaping @Sendable (Proof.Finding?) -> Void)
     {
         enum Step { case tell(Proof.Finding?), wait, look }
@@ -103,7 +99,7 @@ final class ProofCache: Sendable {
         case .tell(let finding): tell(finding)
         case .wait: break
         case .look:
-            // One task for each waiting proof; it checks the proof whose turn it is, which need not be this one.
+            // One task per queued credential. Each task takes the next one in the fair queue, not necessarily this one.
             Self.threads.submit { _ in self.examineNext(now: now) }
         }
     }
@@ -117,7 +113,6 @@ final class ProofCache: Sendable {
         self.state.withLockedValue { $0.soughtCount -= 1 }
     }
 
-    /// Whether somebody waits for a result.
     var isSeeking: Bool { self.state.withLockedValue { $0.soughtCount > 0 } }
 
     /// Stores a result, and returns the callbacks that wait for it.
@@ -133,7 +128,7 @@ final class ProofCache: Sendable {
         }
     }
 
-    /// Drops expired results, and all of them when that makes no room.
+    /// Evicts expired results, or all results if the cache is still full.
     private static func makeRoom(in state: inout State, now: UInt64) {
         func keep(_ isKept: (UInt64) -> Bool) {
             state.entries = state.entries.filter {
@@ -146,7 +141,7 @@ final class ProofCache: Sendable {
 
     // MARK: Files
 
-    /// A file of users or keys, which is read again when it changes as long as anything uses it; blocks.
+    /// Loads a password or key file, blocking the thread, and watches it for changes while it is in use.
     func file<Content>(
         _ path: String,
         read: @escaping @Sendable ([UInt8]) throws -> Content
@@ -156,7 +151,7 @@ final class ProofCache: Sendable {
         return file
     }
 
-    /// The keys of a URL; the same object where another route, or the configuration before this one, uses that URL.
+    /// Returns the key set for a JWKS URL, shared between routes and across reloads.
     func keys(at url: String) throws -> FetchedKeys {
         let known = self.state.withLockedValue { $0.fetched.lazy.compactMap(\.keys).first { $0.url == url } }
         if let known { return known }
@@ -165,7 +160,7 @@ final class ProofCache: Sendable {
         return keys
     }
 
-    /// Keys from URLs in use.
+    /// The remote key sets still in use.
     var fetchedKeys: [FetchedKeys] {
         self.state.withLockedValue { state in
             state.fetched.removeAll { $0.keys == nil }

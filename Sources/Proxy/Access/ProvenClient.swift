@@ -1,12 +1,12 @@
 import Routing
 
-/// A field as it is written; services and applications may have names of users in other encodings than UTF-8.
+/// A header with a byte value, because user names from auth services need not be UTF-8.
 typealias FieldLine = (name: String, value: [UInt8])
 
 struct ProvenClient: Sendable {
-    /// The user's name for the access log; empty where the proof has none.
+    /// The user name for the access log, or empty if the credential has none.
     var user = ""
-    /// Fields by which backends hear it.
+    /// The identity headers sent to the backend.
     var lines = ProvenLines.none
 
     init() {}
@@ -16,10 +16,11 @@ struct ProvenClient: Sendable {
         self.lines = ProvenLines(lines)
     }
 
-    /// The client that fields tell of, one of which may have the user's name: the first that ends as `Remote-User`,
-    /// `X-authentik-username` or `X-User-Id` do, or else as `X-Auth-Request-Email`.
+    /// Creates an identity from identity headers.
     ///
-    /// Others may have secrets, such as a token for the backend. `fallback`: The name without such a field.
+    /// The user name comes from the first header named like `Remote-User`, `X-authentik-username` or `X-User-Id`, then
+    /// one like `X-Auth-Request-Email`, then `fallback`. Other headers may hold secrets, such as a token for the
+    /// backend.
     init(_ lines: [FieldLine], fallback: String = "") {
         self.lines = ProvenLines(lines)
         func value(_ endings: String...) -> String? {
@@ -33,18 +34,19 @@ struct ProvenClient: Sendable {
     }
 }
 
-/// What one request has shown, and has proven, of who sent it.
+/// The credentials and authenticated identity of one request.
 ///
-/// On a site with a sign-in each request has that, so it is part of the exchange itself and not of its ``ExchangeExtras``.
+/// Every request to an OIDC-protected site has these, so they are stored in the exchange rather than in
+/// ``ExchangeExtras``.
 struct RequestIdentity {
-    /// What was taken out of the request's head.
+    /// The OIDC cookies removed from the request head.
     var cookies = SignInCookies()
     /// The identity headers, if the request's host or its authentication adds to those of the listener.
     var fields: ProvenFields?
-    /// The user's name, once it is proven; empty where there is none.
+    /// The authenticated user name, or empty.
     var user = ""
 
-    /// Makes it ready for the exchange's next request.
+    /// Clears the identity for the exchange's next request.
     mutating func forget() {
         self.cookies.removeAll()
         (self.fields, self.user) = (nil, "")

@@ -2,20 +2,20 @@ import Certificates
 import Logging
 import NIOPosix
 
-/// Keeps users and keys up to date with the files and URLs that they come from.
+/// Reloading of password files, key files and JWKS URLs.
 extension ProxyServer {
-    /// Checks all files of users and keys, and reads those that have changed.
+    /// Reloads the password and key files that have changed.
     package func refreshAccess() async {
         let files = self.findings.files
         guard !files.isEmpty else { return }
         let logger = self.logger
-        // On a thread that may block.
+        // File I/O blocks, so use the thread pool.
         try? await NIOThreadPool.singleton.runIfActive {
             for file in files { Self.tell(file.refresh(), logger) }
         }
     }
 
-    /// Fetches keys from URLs where that is due.
+    /// Fetches the JWKS URLs that are due for a refresh.
     package func fetchKeys() async {
         let keys = self.findings.fetchedKeys
         guard !keys.isEmpty else { return }
@@ -30,10 +30,10 @@ extension ProxyServer {
     private static func tell(_ change: FileChange, _ logger: Logger) {
         switch change {
         case .none: break
-        case .taken: logger.notice("users or keys read anew")
+        case .taken: logger.notice("auth users or keys reloaded")
         case .refused(let reason):
             logger.error(
-                "users or keys cannot be read anew; going on with those before",
+                "failed to reload auth users or keys; keeping the previous ones",
                 metadata: ["reason": "\(reason)"]
             )
         }

@@ -4,15 +4,14 @@ import Certificates
 import HTTPWire
 import Routing
 
-/// A route's rules for authentication, and for requests from pages of other origins (CORS); compiled once.
+/// A route's compiled authentication and CORS rules.
 final class RouteAccess: Sendable {
-    /// How clients prove who they are.
     enum Gate: Sendable {
         case proof(any ProofGate)
         case service(AuthService)
         case signIn(SignInGate)
 
-        /// What checks passwords or tokens; nil where none are looked at.
+        /// The password or token authenticator, if this method has one.
         var proofs: (any ProofGate)? {
             switch self {
             case .proof(let gate): gate
@@ -22,18 +21,18 @@ final class RouteAccess: Sendable {
         }
     }
 
-    /// Nil where everybody gets in.
+    /// Nil if the route needs no authentication.
     let gate: Gate?
-    /// Names of the fields that tell backends who the client is.
+    /// The names of the identity headers sent to backends.
     let identityNames: FieldNames
-    /// The parameter of the query that may have a token, without escapes; nil for none.
+    /// The unescaped name of the query parameter that may carry a token, if any.
     let tokenParameter: [UInt8]?
     /// The CORS rules; nil where backends handle CORS themselves.
     let origins: CrossOriginRules?
 
-    /// Compiles a route's rules; nil when it has none.
+    /// Compiles a route's rules, or returns nil if it has none.
     ///
-    /// `findings`: The cache of checked passwords and tokens. `signIns`: The listener's. Throws for a file that cannot be used.
+    /// Throws if a password or key file is invalid.
     init?(_ route: Route, findings: ProofCache, signIns: inout SignInGates?) throws {
         guard route.authentication != nil || route.crossOrigin != nil else { return nil }
         self.tokenParameter = route.authentication?.tokenParameter.map { Array($0.utf8) }
@@ -47,7 +46,7 @@ final class RouteAccess: Sendable {
                 if let gate = try signIns?.gate(rules, findings: findings) {
                     .signIn(gate)
                 } else {
-                    throw TLSFault("openid", "has no keys for its cookies")
+                    throw TLSFault("openid", "has no cookie encryption keys")
                 }
             case .open: nil
             }

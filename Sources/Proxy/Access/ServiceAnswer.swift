@@ -3,10 +3,10 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The answer of a service that was asked about a request.
+/// The response to a `forward_auth` subrequest.
 struct ServiceAnswer {
     private static let limits = HeadLimits(headerSize: 65_536, headerFields: 200)
-    /// Fields of the answer's connection and body, which are written anew.
+    /// Hop-by-hop and framing headers, which are not copied to the client.
     private static let ownNames: Set<String> = [
         "connection", "keep-alive", "transfer-encoding", "content-length", "date", "trailer", "proxy-status",
     ]
@@ -15,7 +15,7 @@ struct ServiceAnswer {
     let fields: [FieldLine]
     private let body: ByteBuffer
 
-    /// Reads an answer that is complete; nil for anything else.
+    /// Parses a complete response, or returns nil if it is incomplete or invalid.
     init?(_ bytes: ByteBuffer, parser: HeadParser) {
         var rest = bytes
         var fields: [FieldLine] = []
@@ -40,10 +40,10 @@ struct ServiceAnswer {
         self.body = body
     }
 
-    /// Why a request was not let in, for the log.
-    var cause: String { "the service answered \(self.status)" }
+    /// The rejection reason for the log.
+    var cause: String { "auth service returned \(self.status)" }
 
-    /// The same answer for the client.
+    /// The response as relayed to the client.
     var routeAnswer: RouteAnswer {
         var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(StatusPhrase.of(self.status))\r\n")
         for field in self.fields where !Self.ownNames.contains(field.name.lowercased()) {

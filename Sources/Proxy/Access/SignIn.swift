@@ -4,7 +4,7 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Services whose ways are known by the path at which they are asked.
+/// Auth services that are recognized by their endpoint path.
 enum KnownService {
     /// Reads `X-Original-URL`, as nginx can send it.
     case asByNginx
@@ -31,7 +31,7 @@ enum KnownService {
     }
 }
 
-/// Who is led to a sign-in: `sign_in_for`.
+/// Decides which clients are redirected to the login page (`login_for`).
 struct SignInReaders: Sendable {
     private static let mode = RequestField("sec-fetch-mode")
     private static let requester = RequestField("x-requested-with")
@@ -40,7 +40,6 @@ struct SignInReaders: Sendable {
 
     init(_ readers: Route.ForwardAuth.SignInFor) { self.readers = readers }
 
-    /// Whether whoever has sent a request can do something with a page.
     func include(_ request: RequestView) -> Bool {
         switch self.readers {
         case .all: true
@@ -49,25 +48,27 @@ struct SignInReaders: Sendable {
         }
     }
 
-    /// Whether a browser asks for a page to show, and no script and no program.
+    /// Whether the request is a browser navigation rather than a script or API call.
     private static func isPageWanted(by request: RequestView) -> Bool {
         func value(_ field: RequestField) -> String? {
             field.withFirst(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
         }
-        // Web views of Android have the name of their application there.
+        // Android WebViews put their app's name in this header, so its presence is not enough.
         if value(self.requester) == "xmlhttprequest" { return false }
         if let mode = value(self.mode) { return mode == "navigate" }
         return request.parser.list(of: "accept", in: request.bytes).withUnsafeBytes(AnswerFormat.isPageWanted)
     }
 }
 
-/// The page where people sign in whom a service does not know: `sign_in`.
+/// Redirects clients that the auth service rejects with 401 to `login_url`.
 struct SignIn: Sendable {
     private let place: String
     private let readers: SignInReaders
-    /// Services that take nothing but whole URLs, by parts of the path at which they are asked: Authelia and authentik.
+    /// Endpoint path fragments of the services that require an absolute return URL: Authelia and authentik.
     private static let takeURLs = ["/api/authz/", "/api/verify", "goauthentik.io/"]
-    /// Whether the page is told the path alone to which people come back; nil where that depends on its host.
+    /// Whether the return URL is only a path.
+    ///
+    /// If nil, it is a path when the login page has the same origin.
     private let takesPath: Bool?
 
     init(_ place: String, _ service: Route.ForwardAuth, for readers: SignInReaders) {
@@ -77,24 +78,24 @@ struct SignIn: Sendable {
             switch service.returnsTo {
             case .path: true
             case .url: false
-            // oauth2-proxy takes URLs only of hosts that it was told.
+            // oauth2-proxy accepts absolute URLs only for hosts on its allowlist.
             case nil: Self.takeURLs.contains { service.path.contains($0) } ? false : nil
             }
     }
 
     func isWanted(by request: RequestView) -> Bool { self.readers.include(request) }
 
-    /// Redirects a client to the page.
+    /// Builds the redirect to the login page.
     ///
-    /// The place to which it comes back is passed in the query parameter `rd`, which Authelia, authentik and oauth2-proxy read.
+    /// The return URL is passed in the query parameter `rd`, which Authelia, authentik and oauth2-proxy read.
     ///
     /// - Parameters:
-    ///   - request: The client's.
-    ///   - host: The host that it asked, with its port if it named one.
-    ///   - uri: Path and query that it asked for.
-    ///   - url: The whole URL.
-    ///   - cookies: What the service has set.
-    /// - Returns: The answer.
+    ///   - request: The client's request.
+    ///   - host: The requested host, with its port if given.
+    ///   - uri: The requested path and query.
+    ///   - url: The absolute request URL.
+    ///   - cookies: The cookies set by the auth service.
+    /// - Returns: The redirect response.
     func redirect(
         _ request: RequestView,
         from host: String,
@@ -102,7 +103,7 @@ struct SignIn: Sendable {
         url: [UInt8],
         _ cookies: [FieldLine]
     ) -> RouteAnswer {
-        // Another method than GET would be repeated there.
+        // After a 302, the client could repeat a method other than GET at the login page.
         let status = [.get, .head].contains(request.parser.request.method) ? 302 : 303
         var head = ByteBuffer(string: "HTTP/1.1 \(status) \(StatusPhrase.of(status))\r\nLocation: \(self.place)")
         head.writeString(self.place.contains("?") ? "&rd=" : "?rd=")
@@ -113,7 +114,7 @@ struct SignIn: Sendable {
         return RouteAnswer(status: status, head: head, body: ByteBuffer())
     }
 
-    /// Whether the page is on a host, which is given with its scheme.
+    /// Whether the login page is on `origin` (scheme and host).
     private func isAt(_ origin: String) -> Bool {
         if self.place.hasPrefix("/") { return true }
         let rest = self.place.lowercased().dropFirst(origin.count)

@@ -1,21 +1,22 @@
 import Base
 import HTTPWire
 
-/// The connections to backends that a client may have logged in, as NTLM does: whatever comes over one of them is taken for that
-/// user's, so that they serve only requests of the client's own connection.
+/// Backend connections pinned to one client by connection-based authentication such as NTLM.
 ///
-/// Confined to its event loop.
+/// The backend attributes every request on them to that user, so no other client connection may use them. Confined to
+/// its event loop.
 final class ClientLogin {
-    /// Whose requests may use them: a proxy sends those of many clients over one connection.
+    /// The client that owns the connections.
+    ///
+    /// A downstream proxy may carry many clients on one connection.
     let client: IPAddress?
-    /// Those that are not over, the newest last.
+    /// The open connections, newest last.
     private var connections: [UpstreamHandler] = []
-    /// Whether nobody may use them any more.
     private(set) var isOver = false
 
     init(of client: IPAddress?) { self.client = client }
 
-    /// The backend of a pool at which the client has logged in last; nil for none.
+    /// Returns the pool's backend that the client last authenticated with, if any.
     func backend(in pool: LoopPool) -> LoopBackend? { self.connections.last { $0.pool === pool }?.backend }
 
     fileprivate func add(_ upstream: UpstreamHandler) {
@@ -27,7 +28,9 @@ final class ClientLogin {
     /// Forgets a connection that has ended.
     func remove(_ upstream: UpstreamHandler) { self.connections.removeAll { $0 === upstream } }
 
-    /// The client has gone: closes the connections that were kept for it, and those in use when they are done.
+    /// Closes the idle connections now, and the busy ones when they finish.
+    ///
+    /// Called when the client disconnects.
     func end() {
         self.isOver = true
         for upstream in self.connections {
@@ -37,13 +40,13 @@ final class ClientLogin {
 }
 
 extension ClientConnection {
-    /// The logins of the present request's client; nil for none.
+    /// The pinned connections of the current request's client, if any.
     var login: ClientLogin? {
         let login = self.latestLogin
         return login?.client == self.client.address ? login : nil
     }
 
-    /// Those of the client that came last over this connection, or over that of this stream.
+    /// The pinned connections of the latest client on this connection, or on this stream's parent connection.
     private var latestLogin: ClientLogin? {
         get { if let stream = self.stream { stream.peer.announced.login } else { self.announced.login } }
         set {
@@ -55,9 +58,9 @@ extension ClientConnection {
         }
     }
 
-    /// A connection to a backend gets a login of this client, or offers one: nobody else may use it from now on.
+    /// Pins a backend connection to this client once either side starts connection-based authentication.
     func logIn(_ upstream: UpstreamHandler) {
-        // A stream of HTTP/2 serves one request.
+        // An HTTP/2 stream is never reused.
         guard upstream.login == nil, !upstream.isStream else { return }
         if let login = self.login {
             login.add(upstream)

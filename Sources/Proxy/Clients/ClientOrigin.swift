@@ -1,23 +1,17 @@
 import HTTPWire
 
-/// Who sends the requests of a connection whose own address does not tell.
-///
-/// That is so for connections from a load balancer that sends PROXY headers (called a front here), and from a trusted proxy.
+/// The real client of a connection that has a PROXY header or comes from a trusted proxy.
 final class ClientOrigin: Sendable {
-    /// The PROXY header; nil without one.
     let introduction: ProxyHeader?
-    /// The client that the PROXY header names, or else the connection's other end.
+    /// The client named in the PROXY header, or else the socket's peer.
     let peer: RequestClient
-    /// Whether a front speaks for itself, and not for a client of its own.
+    /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
     var isFrontItself: Bool { self.introduction.map { $0.route == nil } ?? false }
     let peerText: String
 
-    /// The origin of a connection; nil for one that a client has made itself.
+    /// Returns nil for a direct connection from a client.
     ///
-    /// - Parameters:
-    ///   - connected: Who connected.
-    ///   - introduction: The PROXY header; nil without one.
-    ///   - listener: Where, which knows the proxies that are trusted.
+    /// `connected` is the socket's peer. `listener` supplies the trusted proxies.
     init?(_ connected: RequestClient, introduction: ProxyHeader?, at listener: LoopListener) {
         var peer = connected
         peer.trust = []
@@ -29,7 +23,7 @@ final class ClientOrigin: Sendable {
         if !listener.settings.trustedProxies.isEmpty, listener.settings.trustedProxies.contains(peer.address) {
             peer.trust = listener.settings.fieldTrust
         }
-        // For a client that connected itself and is no trusted proxy, the connection's address is enough.
+        // A direct client that is not a trusted proxy needs only the socket address.
         guard introduction != nil || !peer.trust.isEmpty else { return nil }
         self.introduction = introduction
         self.peer = peer

@@ -1,11 +1,11 @@
 import HTTPWire
 import NIOCore
 
-/// The PROXY header that connections to backends begin with in a pool with `send_proxy`; it names the client.
+/// The PROXY header sent first on a backend connection in a pool with `send_proxy`.
 ///
-/// From then on the connection belongs to that client: it serves no exchange of another.
+/// The header names one client, so the connection is never reused for another.
 struct ProxyAnnouncement {
-    /// The client and what it connected to; nil where neither is known.
+    /// The client's source and destination addresses, or nil if unknown.
     let route: ProxyHeader.AddressPair?
     /// The header until it is sent.
     private var header: ByteBuffer?
@@ -19,13 +19,13 @@ struct ProxyAnnouncement {
     mutating func takeHeader() -> ByteBuffer? { self.header.take() }
 }
 
-/// The clients whose requests came over one connection, and the pools that may keep backend connections for them.
+/// Tracks the pools that hold backend connections dedicated to the clients of one downstream connection.
 struct AnnouncedClients {
-    /// The most pairs of client and pool for which connections are kept.
+    /// The maximum number of (client, pool) pairs with pooled connections.
     private static let most = 64
 
     private var entries: [(pool: LoopPool, route: ProxyHeader.AddressPair)] = []
-    /// The connections to backends that one of the clients may have logged in; nil for none.
+    /// Backend connections pinned by NTLM or similar authentication, if any.
     var login: ClientLogin?
 
     /// Notes that a pool may keep connections for a client.

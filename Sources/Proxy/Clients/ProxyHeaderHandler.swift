@@ -2,23 +2,25 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Reads the PROXY header that a front of `accept_proxy` must send first, reports it to the rest of the pipeline, and removes
-/// itself.
+/// Reads the PROXY header that `accept_proxy` requires, fires it as a user event, and removes itself.
 ///
-/// A connection that begins with anything else is closed without an answer, since nobody knows who its client is.
+/// A connection without a valid header is closed without a response, because its client is unknown.
 ///
-/// It has no timeout of its own: the connection's deadline for a request's head runs from the beginning. Confined to its event
-/// loop.
+/// The request header timeout covers this phase too. Confined to its event loop.
 final class ProxyHeaderHandler: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
 
     private enum State {
-        /// The header, or the rest of it, is to come. Can transition to ``done`` and ``broken``.
+        /// The header is incomplete.
+        ///
+        /// Can transition to ``done`` and ``broken``.
         case waiting
-        /// The header was read; bytes are the client's.
+        /// The header has been read, and further bytes pass through.
         case done
-        /// What came is no header; the connection is being closed and the rest thrown away.
+        /// The header is invalid.
+        ///
+        /// The connection is closing, and further input is discarded.
         case broken
     }
 

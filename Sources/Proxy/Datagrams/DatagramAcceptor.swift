@@ -5,9 +5,9 @@ import NIOCore
 
 /// Receives the datagrams of one listener on all event loops.
 ///
-/// Each loop has a socket of its own on the address, and the kernel always gives a client's datagrams to the same one. A socket
-/// that systemd passed is shared with the other instances of the host instead: any of them may receive any datagram, which works
-/// only where each datagram is a request of its own (`responses`).
+/// Each loop binds a separate socket, and the kernel always delivers a client's datagrams to the same one. A socket
+/// inherited from systemd is shared by all instances on the host, so any of them may receive any datagram. That works
+/// only if each datagram is an independent request (`responses`).
 final class DatagramAcceptor: ConnectionAcceptor {
     private let listeners: [DatagramListener]
 
@@ -17,8 +17,8 @@ final class DatagramAcceptor: ConnectionAcceptor {
 
     /// Starts receiving datagrams.
     ///
-    /// `bound`: Its socket reserves the address, and is closed when this succeeds. `entrances`: The listener on all event loops
-    /// for datagrams. Throws ``ListeningSocket/Failure``.
+    /// The socket of `bound` reserves the address and is closed on success. `dispatchers` has one entry per datagram
+    /// event loop. Throws ``ListeningSocket/Failure``.
     static func start(
         _ bound: BoundListener,
         settings: SessionSettings,

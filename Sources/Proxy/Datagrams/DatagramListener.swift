@@ -6,17 +6,17 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A listener of protocol udp on one event loop: its socket there, and the sessions of the clients that the kernel gives to it.
+/// A UDP listener's socket and client sessions on one event loop.
 ///
 /// Confined to its event loop.
 final class DatagramListener: SocketSource, @unchecked Sendable {
-    /// Nanoseconds of silence after which a session ends once the listener takes no new ones.
+    /// The session idle timeout while the listener drains, in nanoseconds.
     ///
-    /// That is how long a client waits for an answer before it asks again, as DNS resolvers do.
+    /// It matches the time after which clients such as DNS resolvers retry.
     private static let patience: UInt64 = 5_000_000_000
-    /// Nanoseconds for which sessions stay at an address that their backend has left, while somebody answers there.
+    /// Nanoseconds for which a session keeps using a responsive address that the backend no longer resolves to.
     private static let movingTime: UInt64 = 90_000_000_000
-    /// The most receive calls that empty the socket's queue when the listener closes.
+    /// The maximum number of reads used to empty the socket's queue on close.
     private static let lastCallsMax = 256
 
     unowned(unsafe) let worker: Worker
@@ -25,11 +25,10 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     let outlet: DatagramOutlet
     private let isInherited: Bool
     private let alarm: AcceptAlarm
-    /// The settings that it was created with.
     private let firstSettings: SessionSettings
     private var sessions: [DatagramPath: DatagramSession] = [:]
     private var newcomers = NewcomerQueue()
-    /// Whether the listener is closing, so that only answers of backends are still forwarded.
+    /// Whether the listener is closing, so only backend responses are still forwarded.
     private var isLeaving = false
     private var isClosed = false
 
@@ -74,7 +73,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         if !self.isClosed { _ = self.receive(now: now) }
     }
 
-    /// Receives and forwards what clients have sent; returns whether there was anything.
+    /// Receives and forwards client datagrams, and returns whether there were any.
     private func receive(now: UInt64) -> Bool {
         let batch = self.datagrams.batch
         guard case .datagrams(let slots) = batch.receiveRequests(from: self.outlet.socket) else { return false }
@@ -95,7 +94,9 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         return true
     }
 
-    /// Creates a session for a client that has none; nil when a limit forbids it, and what the client has sent is lost.
+    /// Creates a session for a new client.
+    ///
+    /// Returns nil and drops the datagrams if a limit is reached.
     private func begin(
         _ path: DatagramPath,
         with arrival: ReceivedDatagrams,
@@ -123,7 +124,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         return session
     }
 
-    /// Whether there may be one more session, perhaps in place of another; not when all clients have proven their addresses.
+    /// Evicts the oldest unverified session if the limit is reached, and returns whether a new session fits.
     private func makeRoom(now: UInt64) -> Bool {
         guard self.sessions.count >= max(1, self.settings.limit / self.worker.loopCount) else { return true }
         guard let oldest = self.newcomers.first else { return false }
@@ -138,16 +139,15 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
 
     // MARK: Sessions
 
-    /// Restarts the idle timeout of a session.
     func arm(_ session: DatagramSession, now: UInt64) {
         let silence = self.settings.idleTimeout
         self.worker.timers.set(session, now: now, after: self.isLeaving ? min(silence, Self.patience) : silence)
     }
 
-    /// The client of a session has proven that its address is not spoofed.
+    /// Protects a session from eviction once its source address is known not to be spoofed.
     func becameProven(_ session: DatagramSession) { self.newcomers.remove(session) }
 
-    /// Forgets a session that is over.
+    /// Removes a finished session.
     func ended(_ session: DatagramSession, _ end: SessionEnd) {
         self.worker.timers.remove(session)
         self.newcomers.remove(session)
@@ -160,9 +160,10 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         self.closeIfOver()
     }
 
-    /// A backend's host name has other addresses: sessions at an address that is gone leave it with their client's next datagram.
+    /// Handles a DNS change: sessions at a removed address move with their client's next datagram.
     ///
-    /// Those that are answered there stay for a while, since name servers may return only some of many addresses at a time.
+    /// Sessions that still get responses have a grace period, because name servers may return only a subset of the
+    /// addresses.
     func backendMoved(_ backend: BackendShared, now: UInt64) {
         for session in self.sessions.values where session.upstream >= 0 && session.backend?.shared === backend {
             if let address = session.address, !backend.isStill(at: address) {
@@ -171,22 +172,22 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         }
     }
 
-    /// Whether a socket could not be opened because the node ran out of a resource; then an operator is told.
+    /// Returns whether a socket error means resource exhaustion, and logs it if so.
     func isExhausted(by failure: DatagramSocket.Failure) -> Bool {
-        // EAGAIN: no port is left. ENOSPC: the user may watch no more sockets.
+        // EAGAIN: no ephemeral port is left. ENOSPC: the user's epoll watch limit is reached.
         guard IOError.exhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
             return false
         }
-        self.alarm.failed(IOError(errnoCode: failure.errno, reason: "a socket for a session"))
+        self.alarm.failed(IOError(errnoCode: failure.errno, reason: "opening a UDP session socket"))
         return true
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
-    /// Takes no new datagrams; answers of backends are still forwarded to their clients.
+    /// Stops receiving datagrams, but still forwards backend responses.
     ///
-    /// A node that shuts down stops receiving at once only where each datagram is a request of its own. Longer sessions would
-    /// break, so they go on as before until they are idle, or until the node's drain is over.
+    /// On shutdown this applies only if each datagram is an independent request. Longer sessions would break, so they
+    /// continue until they are idle or the drain ends.
     func leave(now: UInt64) {
         guard !self.isLeaving, !self.isClosed else { return }
         if self.worker.isDraining, self.settings.responses == nil { return }
@@ -213,7 +214,7 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
         guard !self.isClosed else { return }
         self.isClosed = true
         for session in Array(self.sessions.values) { session.end(.shutdown, now: now) }
-        // Answers received in this iteration of the event loop were not sent yet.
+        // Flush the responses received in this event loop iteration.
         self.datagrams.batch.flush()
         // An inherited socket stays open in other processes, so closing it here would not remove it from this loop's epoll set.
         self.datagrams.loop.unwatch(self.outlet.socket)
@@ -222,9 +223,9 @@ final class DatagramListener: SocketSource, @unchecked Sendable {
     }
 }
 
-/// The limits on each client of a udp listener.
+/// Per-client limits.
 extension DatagramListener {
-    /// Whether a client without a session may begin one; what it sent is lost otherwise.
+    /// Checks whether a client may start a session, and counts its datagrams as dropped if not.
     private func enter(_ client: IPAddress?, _ arrival: ReceivedDatagrams, now: UInt64) -> LimitOutcome {
         if self.listener.turnsAway(client) {
             self.lose(arrival.count, .turnedAway)

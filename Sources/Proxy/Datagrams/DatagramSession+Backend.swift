@@ -5,23 +5,24 @@ import Glibc
 import NIOCore
 import Routing
 
-/// Picking a backend, sending to it, and moving on to another one.
+/// Backend selection, sending and failover.
 extension DatagramSession {
     enum Delivery {
-        /// It was written to the backend's socket with this result: a value of errno, 0 when the kernel accepted it.
+        /// The datagram was written to the backend socket.
+        ///
+        /// The value is the errno, or 0 on success.
         case sent(CInt)
-        /// There is no backend for it.
+        /// No backend is available.
         case nowhere(SessionEnd)
     }
 
-    /// Sends to the session's backend, or to the next one where that refuses; tries as many backends as for a request.
+    /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
-    /// `mayRepeat`: Whether backends that refused before are tried again when no other is left. `send`: Sends by the given
-    /// socket.
+    /// `mayRepeat` allows failed backends to be retried when no other is left. `send` writes to the given socket.
     func deliver(mayRepeat: Bool, now: UInt64, _ send: (CInt) -> CInt) -> Delivery {
         for _ in 0...Tried.capacity {
             if self.upstream < 0, let end = self.findBackend(mayRepeat: mayRepeat, now: now) { return .nowhere(end) }
-            // An error that the backend cannot be reached is about an earlier datagram; this one has not been sent.
+            // An ICMP error refers to an earlier datagram; this one has not been sent.
             let code = send(self.upstream)
             guard DatagramSocket.isOutOfReach(code) else { return .sent(code) }
             self.refused(code, now: now)
@@ -29,9 +30,9 @@ extension DatagramSession {
         return .nowhere(.noBackend)
     }
 
-    /// Datagrams do not reach the backend: a client that still waits for its first answer gets it from another one.
+    /// Handles an unreachable backend by resending the first datagram to another, if it has had no response yet.
     ///
-    /// `code`: The error, a value of errno.
+    /// `code` is the errno.
     func backendRefused(_ code: CInt, now: UInt64) {
         let mayGoOn = self.refused(code, now: now)
         guard let datagram = self.unanswered else { return }
@@ -48,9 +49,9 @@ extension DatagramSession {
         }
     }
 
-    /// Leaves an address that refuses, and its backend when all its addresses have refused.
+    /// Abandons an unreachable address, and the backend too once all its addresses have failed.
     ///
-    /// Returns false when so many backends have refused that the datagram should be given up.
+    /// Returns false if too many backends have failed and the datagram should be dropped.
     @discardableResult
     private func refused(_ code: CInt, now: UInt64) -> Bool {
         guard let backend = self.backend else { return false }
@@ -70,13 +71,12 @@ extension DatagramSession {
         return self.tried.insert(backend)
     }
 
-    /// Leaves a backend that is not to have the session any more, and moves to the pool that a reload has put in the place of the
-    /// session's own.
+    /// Follows pool changes from a reload, and releases the backend if it should no longer serve this session.
     ///
-    /// One that has left the pool gets nothing more. One that takes nothing new, since it is drained or has no weight, keeps those
-    /// whom it answers.
+    /// A removed backend gets no more datagrams. A draining or zero-weight backend keeps the sessions that it responds
+    /// to.
     func reviewBackend(now: UInt64) {
-        // A client that a reload leaves without a route stays where it is.
+        // If a reload removed the client's route, keep the current pool.
         let pool = self.listener.pool(for: self.path.client) ?? self.pool
         if pool !== self.pool { self.move(to: pool, now: now) }
         guard self.upstream >= 0, let backend = self.backend else { return }
@@ -85,7 +85,7 @@ extension DatagramSession {
         if isOver || self.isAddressOld(of: backend, isSilent: isSilent, now: now) { self.leaveBackend(now: now) }
     }
 
-    /// Goes on in another pool, at the same backend where that has it.
+    /// Moves the session to another pool, keeping the backend if that pool has it too.
     private func move(to pool: LoopPool, now: UInt64) {
         let own = self.backend?.shared
         if self.upstream >= 0, let same = pool.backends.first(where: { $0.shared === own }) {
@@ -99,14 +99,14 @@ extension DatagramSession {
         self.tried = TriedBackends()
     }
 
-    /// Whether the backend's host name has lost the session's address, and nobody answers there or that was a while ago.
+    /// Whether the address has left DNS and is either silent or past its grace period.
     private func isAddressOld(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
         guard self.leavesAt < .max, isSilent || now >= self.leavesAt, let address = self.address else { return false }
         self.leavesAt = .max
         return !backend.shared.isStill(at: address)
     }
 
-    /// Closes the socket to the backend and gives the slot there back; does nothing without a backend.
+    /// Closes the backend socket and releases the lease, if any.
     func leaveBackend(now: UInt64) {
         self.leavesAt = .max
         guard self.upstream >= 0 else { return }
@@ -116,7 +116,9 @@ extension DatagramSession {
         _ = self.lease.take()
     }
 
-    /// Picks a backend and connects to it; returns why there is none.
+    /// Picks a backend and connects to it.
+    ///
+    /// Returns the reason on failure, or nil on success.
     private func findBackend(mayRepeat: Bool, now: UInt64) -> SessionEnd? {
         var mayRepeat = mayRepeat && !self.tried.isEmpty
         while true {

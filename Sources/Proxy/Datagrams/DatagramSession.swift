@@ -4,14 +4,14 @@ import Glibc
 import NIOCore
 import Routing
 
-/// What one client, known by its address and port, exchanges with one backend.
+/// A UDP session between one client (address and port) and one backend.
 ///
-/// A session has a socket of its own that is connected to the backend: so answers find their session, and the kernel reports when
-/// nothing listens there (ICMP). It counts as in flight for its whole life. `+Backend` picks backends and sends to them.
+/// Each session has a socket connected to the backend, which demultiplexes responses and receives ICMP errors. A
+/// session counts as in flight for its whole life.
 ///
 /// Confined to its event loop.
 final class DatagramSession: SocketSource {
-    /// Bytes of the largest datagram that is kept until there is an answer: what an Ethernet frame carries.
+    /// The largest datagram that is buffered for a retry: the Ethernet MTU.
     private static let keptBytesMax = 1_500
 
     let path: DatagramPath
@@ -24,20 +24,20 @@ final class DatagramSession: SocketSource {
     var upstream: CInt = -1
     /// The address that the socket is connected to; nil before the first.
     var address: SocketAddress?
-    /// Addresses of the backend that refused since its last answer.
+    /// The number of backend addresses that have failed since the last response.
     var refusals = 0
     /// The session's slot at the backend; nil without a socket.
     var lease: Lease?
-    /// Backends that refused since the last answer.
+    /// The backends that have failed since the last response.
     var tried = TriedBackends()
-    /// The client's first datagram, kept until there is an answer: so it can be sent to another backend when this one refuses.
+    /// The client's first datagram, buffered for failover until a response arrives.
     var unanswered: [UInt8]?
-    /// When the session leaves its backend's address, since the backend's host name no longer has it; `UInt64.max` for never.
+    /// When the session stops using an address that has left DNS, or `UInt64.max` for never.
     var leavesAt = UInt64.max
-    /// How many backends have refused during the whole session.
+    /// The number of backend failures over the whole session.
     var retries = 0
 
-    /// What counts for the client until the end, where there is a limit on that.
+    /// The session's slot in `client_limit`, if one is set.
     var counted: CountedConnection?
 
     var course: SessionCourse
@@ -46,7 +46,7 @@ final class DatagramSession: SocketSource {
     private var answerBytes: UInt64 = 0
     private var isEnded = false
 
-    // Links of the list of newcomers, which maintains them.
+    // Intrusive list links, maintained by `UnverifiedSessionQueue`.
     var isNewcomer = false
     unowned(unsafe) var newcomerBefore: DatagramSession?
     unowned(unsafe) var newcomerAfter: DatagramSession?
@@ -62,7 +62,7 @@ final class DatagramSession: SocketSource {
 
     private var batch: DatagramBatch { self.listener.datagrams.batch }
 
-    /// Forwards what the client has sent, which is in a slot of the batch.
+    /// Forwards the client datagrams in one slot of the batch.
     func clientSent(_ slot: Int, _ arrival: ReceivedDatagrams, now: UInt64) {
         self.reviewBackend(now: now)
         self.course.clientSent(arrival.count, now: now)
@@ -83,7 +83,7 @@ final class DatagramSession: SocketSource {
         if self.course.isOver { self.end(.answered, now: now) } else { self.listener.arm(self, now: now) }
     }
 
-    /// The backend answered, or refuses.
+    /// Handles responses or an ICMP error from the backend.
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.upstream >= 0 else { return }
         let limit = self.course.missing ?? DatagramBatch.slotCount

@@ -11,7 +11,7 @@ final class LoopDatagrams {
     let loop: SocketLoop
     let batch: DatagramBatch
     private var listeners: [DatagramListener] = []
-    /// Its slots of ports of HTTP/3, and what sends their packets.
+    /// This loop's HTTP/3 endpoints.
     private var endpoints: [QUICEndpoint] = []
     private(set) lazy var packets = PacketSender(on: self.loop)
 
@@ -57,12 +57,12 @@ final class LoopDatagrams {
         self.endpoints.removeAll { $0 === endpoint }
     }
 
-    /// Sessions of UDP, and handshakes of QUIC that are under way.
+    /// The number of UDP sessions and QUIC handshakes in progress.
     var sessionCount: Int {
         self.listeners.reduce(0) { $0 + $1.sessionCount } + self.endpoints.reduce(0) { $0 + $1.handshakes.count }
     }
 
-    /// A backend's host name has other addresses.
+    /// Notifies the listeners that a backend resolves to new addresses.
     func backendMoved(_ backend: BackendShared, now: UInt64) {
         for listener in self.listeners { listener.backendMoved(backend, now: now) }
     }

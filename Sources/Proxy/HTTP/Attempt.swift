@@ -1,18 +1,18 @@
 import HTTPWire
 import NIOCore
 
-/// One attempt to have a request answered by one backend: the slot there, the connection, and what has arrived of the answer.
+/// One attempt to get a response from one backend: the lease, the connection and the partial response.
 ///
-/// Attempts know nothing of each other. An exchange may have two at a time, which is a hedge (``Hedge``).
+/// Attempts are independent. An exchange has two at once while hedging (``Hedge``).
 struct Attempt: ~Copyable {
     let lease: Lease
-    /// The connection, from when it is being opened; nil once it is gone.
+    /// The backend connection, set when connecting starts and nil once it closes.
     var connection: UpstreamHandler?
-    /// When the request, or the last of it, was sent, in nanoseconds of the monotonic clock; 0 before.
+    /// When the request or its last byte was sent, in monotonic nanoseconds; 0 until then.
     var sent: UInt64 = 0
     /// Whether bytes for the backend wait for a flush.
     var needsFlush = false
-    /// Bytes of the answer that wait for the rest of a head or of a line.
+    /// Buffered response bytes that form an incomplete head or line.
     var tail: ByteBuffer?
     /// How far an incomplete head was scanned.
     var progress = HeadProgress()
@@ -21,12 +21,9 @@ struct Attempt: ~Copyable {
 
     var backend: LoopBackend { self.lease.backend }
 
-    /// Ends the attempt, whose answer is complete.
+    /// Ends the attempt after a complete response.
     ///
-    /// - Parameters:
-    ///   - client: The client of the request; its next request waits for the connection where that is kept.
-    ///   - keepsConnection: Whether the connection may serve another request.
-    ///   - now: The time.
+    /// If the connection is kept alive, the client's next request waits until it is back in the pool.
     consuming func end(for client: ClientConnection, keepsConnection: Bool, now: UInt64) {
         guard let connection = self.connection else { return }
         if keepsConnection {
@@ -37,21 +34,18 @@ struct Attempt: ~Copyable {
         }
     }
 
-    /// Gives the attempt up: the rest of its answer is not needed, and its connection is closed.
+    /// Cancels the attempt and closes its connection.
     ///
-    /// `isConnecting`: Whether the connection is still being opened; then it is kept for another exchange.
+    /// A connection that is still connecting is kept for another exchange.
     consuming func abandon(isConnecting: Bool = false) {
         guard let connection = self.connection else { return }
         connection.exchange = nil
         if !isConnecting { connection.close() }
     }
 
-    /// Ends the attempt without using its answer; the connection reads the rest, and may serve other exchanges afterwards.
+    /// Ends the attempt and discards its response, so that the connection can be reused.
     ///
-    /// - Parameters:
-    ///   - head: The answer's head.
-    ///   - rest: What has arrived behind the head.
-    ///   - now: The time.
+    /// `rest` is the data already received after `head`.
     consuming func leave(_ head: ResponseHead, rest: ByteBuffer, now: UInt64) {
         guard let connection = self.connection else { return }
         connection.leave(UnwantedAnswer(head), rest: rest, self.lease, now: now)

@@ -3,14 +3,12 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The end of a client connection.
+/// Closing a client connection.
 extension ClientConnection {
-    /// Closes the connection when all that was queued is written.
+    /// Closes the connection once all queued data is written.
     ///
-    /// - Parameters:
-    ///   - linger: Whether the client may still be sending: then only the writing side is closed first, since closing a socket
-    ///     with unread bytes resets it and may destroy the answer on its way.
-    ///   - now: The time.
+    /// Pass `linger` if the client may still be sending. Only the write side is then closed at first, because closing a
+    /// socket with unread data sends a reset that can destroy the response in transit.
     func closeWhenWritten(linger: Bool, now: UInt64) {
         guard !self.isGone else { return }
         self.closing = .writing
@@ -18,7 +16,7 @@ extension ClientConnection {
         if let bytes = self.input.bytes.take(), self.unwantedInput != nil { self.discard(bytes) }
         self.arm(.closing, now: now, after: self.listener.settings.idleTimeout)
         if self.stream == nil, linger || self.tls != nil, !self.input.isClosed {
-            // With TLS a client answers with a close_notify alert of its own, so it always sends something.
+            // A TLS client always sends more: its own close_notify alert.
             self.endOutput()
         } else {
             self.connection?.closeWhenSent()
@@ -26,7 +24,7 @@ extension ClientConnection {
         self.resumeReading()
     }
 
-    /// All is written, and the client knows that nothing more comes.
+    /// Starts the lingering close once the write side is shut down.
     func outputEnded() {
         // In a tunnel the client may still send.
         guard self.closing == .writing else { return }
@@ -36,7 +34,7 @@ extension ClientConnection {
         self.unwantedInput?.waitBegan(now: now)
     }
 
-    /// Discards what a client sends behind its last answer.
+    /// Discards input received after the last response.
     func discard(_ bytes: ByteBuffer) {
         let input = self.unwantedInput ?? UnwantedInput()
         self.unwantedInput = input
@@ -45,26 +43,26 @@ extension ClientConnection {
             self.closeNow()
             return
         }
-        // A client may read the answer only after it has sent its whole request, so its time starts anew.
+        // Some clients read the response only after sending the whole request, so restart the timeout.
         if self.closing == .lingering, wasBody { self.arm(.closing, now: now, after: input.pause) }
     }
 
-    /// Ends the connection at once, even in the middle of an answer.
+    /// Closes the connection immediately, even in the middle of a response.
     func abort(_ reason: AnswerReason) {
         if let exchange = self.exchange { exchange.abort(reason, now: self.worker.now) } else { self.cutOff() }
     }
 
-    /// Flushes what is written, and closes the connection.
+    /// Flushes pending writes and closes the connection.
     ///
     /// - Parameters:
-    ///   - isPartial: Whether a part of an answer is missing.
-    ///   - byReset: Whether the connection is reset, since the client would otherwise take the part for the whole answer.
+    ///   - isPartial: Whether the response is truncated.
+    ///   - byReset: Whether to send a reset, so that the client cannot mistake a truncated response for a complete one.
     func cutOff(isPartial: Bool = false, byReset: Bool = false) {
         self.flush()
         if byReset { self.connection?.reset() } else { self.closeNow(isOrderly: !isPartial) }
     }
 
-    /// Closes the connection if it is between two requests and has been for a while.
+    /// Closes the connection if it has been idle between requests for at least the given time.
     func closeIfQuiet(for quiet: UInt64, now: UInt64) {
         guard self.exchange == nil, self.closing == .no, self.input.bytes == nil, now &- self.idleSince >= quiet,
             self.stream == nil, self.queuedBytes == 0

@@ -4,9 +4,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The I/O of a client connection: the events of the ``Connection`` under it, and calls to that.
+/// I/O: events from the underlying ``Connection``, and calls to it.
 extension ClientConnection: ConnectionUser {
-    /// Serves the requests that come over a connection, which is open or will be.
+    /// Starts serving requests on a connection.
     func begin(on connection: Connection) {
         self.connection = connection
         connection.user = self
@@ -18,9 +18,9 @@ extension ClientConnection: ConnectionUser {
         self.worker.add(self)
         let now = self.worker.now
         self.idleSince = now
-        // A client that connects and sends nothing gets no more time than one that sends half a head.
+        // The header timeout also applies to a client that sends nothing.
         self.arm(.nextRequest, now: now, after: self.listener.settings.headTimeout)
-        // Where a PROXY header comes first, the handshake begins after it.
+        // With the PROXY protocol, the handshake starts after that header.
         if let tls = self.tls, !self.awaitsIntroduction { self.beginHandshake(tls, now: now) }
     }
 
@@ -46,7 +46,7 @@ extension ClientConnection: ConnectionUser {
     func becameWritable() { self.writabilityChanged(true) }
 
     func outputBroke() {
-        // Nobody gets the answer.
+        // The response cannot be delivered.
         self.closeNow()
     }
 
@@ -69,10 +69,10 @@ extension ClientConnection: ConnectionUser {
         self.lookAtRoom()
     }
 
-    /// Lets bytes wait for the flush, so that several pieces go out together.
+    /// Queues bytes until the next flush.
     func enqueue(_ bytes: ByteBuffer) { self.connection?.enqueue(bytes) }
 
-    /// Sends the beginning of a part of a file.
+    /// Sends as much of a file range as the connection accepts.
     func send(_ file: OpenFile, _ part: Range<Int>) -> Connection.FileSending {
         let sending = self.connection?.send(file, part) ?? .full
         self.lookAtRoom()
@@ -84,12 +84,11 @@ extension ClientConnection: ConnectionUser {
         self.lookAtRoom()
     }
 
-    /// Notes when no more may be written for now.
     private func lookAtRoom() {
         if self.isWritable, self.connection?.isWritable == false { self.writabilityChanged(false) }
     }
 
-    /// What came on the stream is no request, or not the body that was announced.
+    /// Handles a malformed request or body on an HTTP/2 or HTTP/3 stream.
     func streamFailed(_ fault: DownstreamStream.Fault) {
         guard self.closing == .no else { return }
         self.input.bytes = nil
@@ -100,10 +99,10 @@ extension ClientConnection: ConnectionUser {
         }
     }
 
-    /// Asks for the client's next bytes.
+    /// Requests the next read from the client.
     func read() { self.connection?.read() }
 
-    /// Ends the sending direction behind all that was written.
+    /// Shuts down the write side after pending writes.
     func endOutput() { self.connection?.endOutput() }
 
     /// Closes the connection now, whatever is still queued.

@@ -5,11 +5,13 @@ import HTTPWire
 import NIOCore
 import NIOSSL
 
-/// From the connection's beginning to its first request: who the client is, and its TLS.
+/// Connection setup: client identification and the TLS handshake.
 extension ClientConnection {
-    // MARK: Who the client is
+    // MARK: Client identification
 
-    /// Notes who connected; for a stream, that is the client of its connection.
+    /// Records the peer's address.
+    ///
+    /// A stream inherits it from its connection.
     func meetClient(_ bytes: Connection) {
         if let peer = self.stream?.peer {
             self.origin = peer.origin
@@ -23,7 +25,7 @@ extension ClientConnection {
         }
     }
 
-    /// The PROXY header has come; what follows is the client's, its TLS handshake included.
+    /// Takes the client's address from the PROXY header, and starts the TLS handshake that follows it.
     func clientIntroduced(_ header: ProxyHeader) {
         if let tls = self.tls { self.beginHandshake(tls, now: self.worker.now) }
         self.setOrigin(introduction: header)
@@ -37,22 +39,20 @@ extension ClientConnection {
 
     // MARK: TLS
 
-    /// Begins the TLS handshake, which has a timeout of its own.
+    /// Starts the TLS handshake and its timeout.
     func beginHandshake(_ tls: ClientTLS, now: UInt64) {
         self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
         self.arm(.handshake, now: now, after: self.listener.settings.handshakes.timeout)
     }
 
-    /// The client's connection is gone; its handshake may have been under way.
-    ///
-    /// `error`: What broke it.
+    /// Cleans up any handshake in progress when the connection closes.
     func forgetHandshake(after error: (any Error)?) {
         guard let tls = self.tls else { return }
         if let error { self.endHandshake(HandshakeFailure(error)) }
         self.listener.handshakes.remove(tls)
     }
 
-    /// The handshake is done, and requests may come; `agreed`: the protocol that was negotiated for them.
+    /// Starts serving requests with the protocol negotiated by ALPN.
     func handshakeEnded(_ agreed: String?) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         guard tls.establish(at: self.listener) else {
@@ -71,16 +71,16 @@ extension ClientConnection {
         guard let tls = self.tls, !tls.isEstablished else { return }
         if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
         self.listener.handshakes.remove(tls)
-        // What the client has sent behind its handshake is not read as a request.
+        // Do not parse data sent after the failed handshake as a request.
         self.closing = .lingering
         self.closeNow(isOrderly: false)
     }
 }
 
 extension ClientTLS {
-    /// The handshake is done: stores what requests and logs need of it.
+    /// Records the TLS details that requests and logs need.
     ///
-    /// - Returns: False for a client certificate that has expired or was revoked.
+    /// - Returns: False if the client certificate is expired or revoked.
     fileprivate func establish(at listener: LoopListener) -> Bool {
         if listener.settings.asksForCertificates, let certificate = self.handler.peerCertificate,
             let tls = listener.settings.tls

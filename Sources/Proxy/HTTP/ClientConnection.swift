@@ -4,11 +4,10 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// One client connection, or one stream of HTTP/2 or HTTP/3: reads requests in their order and gives each to an ``Exchange``.
+/// An HTTP/1 client connection, or one HTTP/2 or HTTP/3 stream, which passes each request to an ``Exchange``.
 ///
-/// It handles bytes, flow control and its own end, and knows neither routes nor pools. Pipelined requests wait in ``input``.
-/// Between two requests it holds no exchange, so that an idle connection takes little memory. `+Events` has the I/O, `+Handshake`
-/// the beginning, `+Ending` the end.
+/// It handles I/O, flow control and closing, and knows nothing of routes or pools. Pipelined requests wait in
+/// ``input``. An idle connection holds no exchange, to save memory.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class ClientConnection: TimedObject, @unchecked Sendable {
@@ -25,28 +24,28 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         case closing
     }
 
-    /// How far the closing of the connection is.
+    /// The progress of a graceful close.
     enum Closing {
         case no
         /// The last bytes are being written.
         case writing
-        /// All is written and the client knows that no more comes; what it still sends is thrown away.
+        /// The write side is shut down, and further input is discarded.
         case lingering
     }
 
-    /// What the client has sent, and how far that was used.
+    /// Buffered client input and its processing state.
     struct Input {
-        /// Bytes that are not used yet: an incomplete head, a body that has no backend yet, or pipelined requests.
+        /// Unprocessed bytes: an incomplete head, a body that has no backend yet, or pipelined requests.
         var bytes: ByteBuffer?
         /// How far an incomplete head was scanned.
         var progress = HeadProgress()
-        /// Whether ``bytes`` wait for something else than more bytes, such as a connection to a backend.
+        /// Whether processing is blocked on something other than more input, such as a backend connection.
         var isStalled = false
-        /// Whether the client has ended its sending direction.
+        /// Whether the client has half-closed the connection.
         var isClosed = false
-        /// Whether the bytes are being used at this moment.
+        /// Guards against reentrant processing.
         fileprivate var isInUse = false
-        /// Whether reading is paused until more bytes can be taken.
+        /// Whether reads are paused by back-pressure.
         fileprivate var isReadHeld = false
     }
 
@@ -58,43 +57,45 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
 
     let worker: Worker
     let listener: LoopListener
-    /// Nil for a client that speaks without TLS, and for a stream.
+    /// Nil for plaintext connections and for streams.
     let tls: ClientTLS?
-    /// The stream that this serves; nil for a connection of its own.
+    /// The HTTP/2 or HTTP/3 stream, or nil for an HTTP/1 connection.
     let stream: DownstreamStream?
-    /// Whether the connection is TLS; see ``client`` for whether the client speaks it.
+    /// Whether this hop uses TLS.
+    ///
+    /// See ``client`` for the original client's scheme.
     let isSecure: Bool
     /// Whether the connection begins with a PROXY header.
     let awaitsIntroduction: Bool
-    /// The listener's trust generation when the connection was made.
+    /// The listener's client CA generation at the time the connection was accepted.
     let trustGeneration: UInt32
 
-    /// The connection under this one; nil before it begins and once it is over.
+    /// The underlying transport; nil before it starts and after it closes.
     var connection: Connection?
     var input = Input()
-    /// The request under way; nil between two.
+    /// The exchange in progress, or nil between requests.
     private(set) var exchange: Exchange?
     private(set) var hasServed = false
-    /// Whether the backend connection of the last request will soon be reusable; the next request waits for that.
+    /// Whether the next request waits for the previous backend connection to return to the pool.
     private var awaitsBackend = false
-    /// Whether bytes can be written to the client; kept up to date by events, since asking the channel costs more.
+    /// The transport's writability, cached because querying the channel is slower.
     private(set) var isWritable = true
 
-    /// The client of the present request; between two requests, that of the last one.
+    /// The client of the current or most recent request.
     var client = RequestClient()
     var clientAddress = ""
-    /// Where requests come from when the connection's own address does not tell; nil when it does.
+    /// Set if the connection has a PROXY header or comes from a trusted proxy.
     var origin: ClientOrigin?
-    /// The clients that were named in PROXY headers on connections to backends.
+    /// The backend connections dedicated to this connection's clients.
     var announced = AnnouncedClients()
 
     var closing = Closing.no
-    /// Discards what the client sends behind its last answer; nil before that.
+    /// Discards input after the last response; nil until then.
     var unwantedInput: UnwantedInput?
     private(set) var purpose = DeadlinePurpose.nextRequest
-    /// Since when there is no request, in nanoseconds of the monotonic clock.
+    /// When the connection became idle, in monotonic nanoseconds.
     var idleSince: UInt64 = 0
-    /// Bytes that a slow client had not taken at the last check; -1 before the first.
+    /// The bytes still queued for a slow client at the last check, or -1 before the first check.
     var untakenBytes = -1
 
     // Links of the worker's list of connections.
@@ -117,18 +118,18 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.trustGeneration = stream?.peer.trustGeneration ?? listener.trustGeneration
     }
 
-    /// The client's TLS, also where this is a stream; nil without.
+    /// The TLS details of this connection or the stream's parent, if any.
     var clientTLS: (any ClientSecurity)? { self.tls ?? self.stream?.peer.tls }
 
-    /// Whether the next answer ends the connection: the node shuts down, the listener was removed, or other client certificates
-    /// are trusted now.
+    /// Whether to close after the next response, due to shutdown, listener removal or a change of trusted client
+    /// certificates.
     var isDraining: Bool {
         self.worker.isDraining || self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration
     }
 
-    // MARK: Requests in their order
+    // MARK: Request processing
 
-    /// Bytes of the client have come.
+    /// Buffers and processes bytes from the client.
     func received(_ bytes: consuming ByteBuffer) {
         if self.closing != .no {
             self.discard(bytes)
@@ -144,9 +145,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         if !self.input.isStalled { self.useInput() }
     }
 
-    /// Uses what the client sent as far as possible.
+    /// Processes as much buffered input as possible.
     func useInput() {
-        // Not reentrant: an answer of the node's own ends its exchange while this loop runs, which goes on with the next request.
+        // Not reentrant: a local response ends its exchange inside this loop, which then handles the next request.
         guard !self.input.isInUse else { return }
         self.input.isInUse = true
         defer { self.input.isInUse = false }
@@ -156,7 +157,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         if self.closing == .no, self.input.isClosed { self.inputClosed() }
     }
 
-    /// Uses bytes that had to wait for something else than more bytes.
+    /// Resumes processing after a stall.
     func useStalledInput() {
         self.input.isStalled = false
         self.useInput()
@@ -164,7 +165,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.resumeReading()
     }
 
-    /// The exchange has a connection to a backend: forwards what has arrived of its request.
+    /// Forwards the buffered request body once the exchange has a backend connection.
     func backendAttached() {
         if self.input.isStalled, self.exchange?.machine.request == .receivingBody {
             self.input.isStalled = false
@@ -185,7 +186,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         let now = self.worker.now
         switch bytes.withUnsafeReadableBytes({ self.useHead($0, now: now) }) {
         case .incomplete:
-            // Some clients send empty lines behind a body (RFC 9112 section 2.2): these begin no head.
+            // Ignore the empty lines that some clients send after a body (RFC 9112 section 2.2).
             if bytes.isEmptyLines {
                 self.input.progress.reset()
                 return false
@@ -217,7 +218,9 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// Answers bytes that are no valid request; `head`: What there is of one.
+    /// Rejects an invalid request.
+    ///
+    /// `head` is whatever was received of it.
     func refuse(_ reason: AnswerReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
         self.takeExchange().refuse(reason, head, now: now)
     }
@@ -229,17 +232,13 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         return exchange
     }
 
-    /// Releases the exchange, which is over and may serve another connection at once.
+    /// Returns the finished exchange to the worker, which may reuse it immediately.
     func leaveExchange() {
         guard let exchange = self.exchange.take() else { return }
         self.worker.giveBack(exchange)
     }
 
-    /// Goes on after an exchange has ended.
-    ///
-    /// - Parameters:
-    ///   - action: What becomes of the connection.
-    ///   - now: The time.
+    /// Continues with the next request or closes the connection, as `action` says.
     func goOn(_ action: ExchangeStateMachine.EndAction.Downstream, now: UInt64) {
         self.input.isStalled = false
         self.untakenBytes = -1
@@ -258,17 +257,19 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// The backend connection of the last exchange may be kept for the next one, which is to wait for it.
+    /// Delays the next request until the previous backend connection is back in the pool.
     func awaitBackend() { self.awaitsBackend = true }
 
-    /// The backend connection can be reused now, or is closed.
+    /// Resumes requests once the previous backend connection is pooled or closed.
     func backendReturned() {
         guard self.awaitsBackend, !self.isGone else { return }
         self.awaitsBackend = false
         if self.input.isStalled, self.exchange == nil, self.closing == .no { self.useStalledInput() }
     }
 
-    /// The client will send no more; what it sent is still answered (RFC 9112 section 9.6).
+    /// Handles the client's half-close.
+    ///
+    /// Requests already received still get responses (RFC 9112 section 9.6).
     func inputClosed() {
         self.input.isClosed = true
         switch self.closing {
@@ -292,23 +293,22 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     private var takesInput: Bool {
         if self.closing != .no { return true }
         if self.input.isStalled { return false }
-        // A client that does not read its answers may send no more requests.
+        // Stop reading requests from a client that does not read its responses.
         return self.exchange?.takesInput ?? self.isWritable
     }
 
-    /// Reads the client's next bytes, or pauses until they can be taken.
+    /// Reads more from the client, or pauses under back-pressure.
     func readOn() {
         if self.takesInput { self.read() } else { self.input.isReadHeld = true }
     }
 
-    /// Resumes reading from the client if that was paused and more bytes can be taken now.
+    /// Resumes paused reads if the back-pressure has cleared.
     func resumeReading() {
         guard self.input.isReadHeld, self.takesInput else { return }
         self.input.isReadHeld = false
         self.read()
     }
 
-    /// The client can take bytes again, or no more for now.
     func writabilityChanged(_ isWritable: Bool) {
         self.isWritable = isWritable
         if let exchange = self.exchange, !exchange.clientWritabilityChanged(now: self.worker.now) { return }
@@ -321,7 +321,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// Bytes for the client that the kernel has not taken yet; of a stream, those that wait for its window.
+    /// The output bytes waiting for the kernel or, on a stream, for the flow control window.
     var queuedBytes: Int { self.connection?.queuedBytes ?? 0 }
 
     // MARK: Time

@@ -1,14 +1,14 @@
-/// Measures whether a client sends or reads fast enough, on average over the time in which only the client was waited for.
+/// Enforces a minimum average transfer rate over the time spent waiting for the client.
 ///
-/// Without it a client that sends a byte now and then could hold a connection and a backend for ever.
+/// Otherwise a client that trickles bytes could hold a connection and a backend forever.
 struct ClientPace {
-    /// Bytes a second.
+    /// The minimum rate in bytes per second.
     private let rate: UInt64
-    /// Nanoseconds of waiting that do not count.
+    /// The initial grace period in nanoseconds.
     private let grace: UInt64
-    /// Nanoseconds that the client was waited for, up to ``since``.
+    /// The total nanoseconds spent waiting, excluding the current wait.
     private var waited: UInt64 = 0
-    /// Since when the client is waited for; nil while it is not.
+    /// The start of the current wait, or nil if not waiting.
     private var since: UInt64?
 
     init(rate: UInt64, grace: UInt64) {
@@ -16,18 +16,18 @@ struct ClientPace {
         self.grace = grace
     }
 
-    /// Nobody waits for the client any more: it has sent something.
+    /// Stops the clock when the client makes progress.
     mutating func waitEnded(now: UInt64) {
         if let since = self.since { self.waited &+= now &- since }
         self.since = nil
     }
 
-    /// The client may send, and nothing else holds its request up.
+    /// Starts the clock when the exchange is blocked only on the client.
     mutating func waitBegan(now: UInt64) {
         self.since = self.since ?? now
     }
 
-    /// Whether so many bytes are too few for the time.
+    /// Whether transferring `bytes` in the time waited is below the minimum rate.
     func isTooSlow(bytes: UInt64) -> Bool {
         guard self.waited > self.grace else { return false }
         return Double(bytes) < Double(self.waited - self.grace) / 1e9 * Double(self.rate)

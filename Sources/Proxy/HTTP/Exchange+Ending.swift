@@ -3,9 +3,11 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Ways to end an exchange without a backend's complete answer; after each the exchange may serve another request.
+/// Ways to end an exchange without a complete backend response.
+///
+/// The exchange may be reused immediately afterwards.
 extension Exchange {
-    /// Answers bytes that are no valid request.
+    /// Responds to an invalid request with an error.
     func refuse(_ reason: AnswerReason, _ head: ByteBuffer, now: UInt64) {
         self.method = .other
         self.requestBody = BodyReader(RequestFraming.none)
@@ -20,16 +22,16 @@ extension Exchange {
         self.answer(reason, now: now)
     }
 
-    /// Answers the request in the place of a backend, and ends the exchange.
+    /// Sends an error response and ends the exchange.
     ///
-    /// `retryAfter`: Seconds after which the client may try again; nil for what the reason says.
+    /// `retryAfter` is in seconds; nil uses the reason's default.
     func answer(_ reason: AnswerReason, retryAfter: Int? = nil, now: UInt64) {
         self.leaveBackends()
         self.write(OwnAnswer(reason, retryAfter: retryAfter ?? reason.retryAfter, for: self))
         self.finish(reason, now: now)
     }
 
-    /// Ends an exchange that cannot go on: by an error answer, or by closing the client's connection when an answer has begun.
+    /// Sends an error response, or aborts the client connection if the response has already started.
     func giveUp(_ reason: AnswerReason, now: UInt64) {
         if self.machine.response == .pending, reason.status != 0 {
             self.answer(reason, now: now)
@@ -42,15 +44,14 @@ extension Exchange {
     func abort(_ reason: AnswerReason, now: UInt64) {
         let connection = self.connection
         let isPartial = self.machine.response == .receivingBody
-        // Where the connection's end marks the body's end, only a reset tells the client that a part is missing (RFC 9112 section
-        // 8).
+        // Only a reset signals that a close-delimited body is truncated (RFC 9112 section 8).
         let isMistakable = isPartial && self.isEndedByClosing
         if isPartial { connection.stream?.endCall(reason) }
         self.breakOff(reason, now: now)
         connection.cutOff(isPartial: isPartial, byReset: isMistakable)
     }
 
-    /// Ends the exchange, and not its client's connection.
+    /// Ends the exchange without closing the client connection.
     func breakOff(_ reason: AnswerReason?, now: UInt64) {
         let connection = self.connection
         self.leaveBackends()
@@ -59,7 +60,7 @@ extension Exchange {
         connection.leaveExchange()
     }
 
-    /// Leaves the backends, whatever state the exchange is in; a connection with an unfinished answer is closed.
+    /// Leaves the pool's queue and cancels all attempts, closing connections with unfinished responses.
     func leaveBackends() {
         if self.isWaiting { self.leaveQueue() }
         let attempt = self.attempt.take()
@@ -69,13 +70,13 @@ extension Exchange {
         if self.extras != nil { Hedge.end(of: self) }
     }
 
-    /// Gives up the present attempt.
+    /// Cancels the current attempt.
     func endAttempt() {
         guard let attempt = self.attempt.take() else { return }
         attempt.abandon()
     }
 
-    /// Releases what was kept for a retry: the answer has begun.
+    /// Releases the request data buffered for retries.
     func forgetReplay() {
         self.replayBody = nil
         if let head = self.requestHead.take() { self.worker.buffers.giveBack(head) }

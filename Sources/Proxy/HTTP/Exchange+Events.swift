@@ -4,28 +4,26 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Events of an exchange's two connections, other than an answer's bytes, and of its deadline.
+/// Connection and timeout events of an exchange, other than response data.
 extension Exchange {
     // MARK: The backend's connection
 
-    /// Opens a connection to the backend at which the request has a slot.
+    /// Opens a connection to the leased backend.
     func connect(to backend: LoopBackend, of pool: LoopPool, now: UInt64) {
         self.machine.connecting()
-        // Connecting has a deadline of its own.
+        // The connect timeout is tracked separately.
         self.worker.timers.clear(self.connection)
         if !pool.connect(backend: backend, for: self) {
             self.proceed(Failover.connectFailed(self, .backendUnreachable, now: now), now: now)
         }
     }
 
-    /// A connection opened for this exchange is established.
     func upstreamConnected(_ upstream: UpstreamHandler) {
         guard let pool = self.pool else { return }
         pool.backendReached()
         self.attach(upstream, pool: pool, now: self.worker.now)
     }
 
-    /// A connection for this exchange could not be established.
     func upstreamConnectFailed(error: any Error) {
         let now = self.worker.now
         if case StreamFailure.refused = error, let pool = self.pool {
@@ -36,7 +34,6 @@ extension Exchange {
         }
     }
 
-    /// A connection of this exchange ended.
     func upstreamClosed(_ upstream: UpstreamHandler, error: (any Error)?) {
         let now = self.worker.now
         guard !Hedge.lose(upstream, of: self, after: .connection(.connectionTerminated), now: now),
@@ -53,7 +50,7 @@ extension Exchange {
         self.upstream?.flush()
     }
 
-    /// The backend can take bytes again: the client is waited for now, and its timeout begins anew.
+    /// Resumes reading the request body and restarts the client's timeout.
     func upstreamBecameWritable() {
         if self.machine.request == .receivingBody {
             let now = self.worker.now
@@ -63,25 +60,27 @@ extension Exchange {
         self.connection.resumeReading()
     }
 
-    /// All bytes of one read from a backend were used: flushes the answer to the client.
+    /// Flushes the response to the client at the end of a backend read.
     func responseReadComplete() {
         if let compressed = self.extras?.compressed { compressed.backendPaused() }
         self.connection.flush()
     }
 
-    /// The backend has ended its sending direction; only a tunnel goes on then.
+    /// Handles the backend's half-close, which only a tunnel survives.
     func upstreamFinished() { Tunnel.backendFinished(in: self, now: self.worker.now) }
 
-    /// Whether bytes of the backend can be taken now.
+    /// Whether more response data can be accepted from the backend.
     var isClientWritable: Bool { self.connection.isWritable && self.extras?.compressed?.isBusy != true }
 
     // MARK: The client's connection
 
-    /// Uses bytes of the client; false when the rest has to wait, or the exchange is over.
+    /// Processes client input.
+    ///
+    /// Returns false if the rest must wait or the exchange has ended.
     func useInput() -> Bool {
         switch self.machine.request {
         case .receivingBody:
-            // Without a copy of the body, which would have to be copied again before it grows.
+            // Read only the purpose: a second reference to the buffered body would trigger copy-on-write.
             let purpose = self.extras?.pause?.purpose
             switch purpose {
             case .route: return BodyRouting.lookAtBody(of: self)
@@ -97,7 +96,9 @@ extension Exchange {
         }
     }
 
-    /// Sends the backend what has arrived of the request's body; false when the rest has to wait, or the exchange is over.
+    /// Forwards the request body received so far.
+    ///
+    /// Returns false if the rest must wait or the exchange has ended.
     private func forwardBody() -> Bool {
         let now = self.worker.now
         switch RequestSender.forwardBody(of: self, now: now) {
@@ -125,7 +126,9 @@ extension Exchange {
         }
     }
 
-    /// The client can take bytes again, or no more for now; false when it was too slow and has lost its connection.
+    /// Resumes the response if the client is writable.
+    ///
+    /// Returns false if the client was disconnected as too slow.
     func clientWritabilityChanged(now: UInt64) -> Bool {
         guard SlowClient.keepsReading(self, now: now) else { return false }
         if self.connection.isWritable {
@@ -137,12 +140,12 @@ extension Exchange {
         return true
     }
 
-    /// The client has ended its sending direction, which need not mean that it wants no answer.
+    /// Handles the client's half-close, after which it may still want the response.
     func clientFinished(now: UInt64) {
         switch self.machine.request {
         case .tunnel: Tunnel.clientFinished(in: self, now: now)
         case .complete where self.awaitsReturn: self.answer(self.reasonOfWaiting, now: now)
-        // The client may be gone, while other requests wait for a free backend.
+        // The client may be gone, so give its place in the queue to other requests.
         case .receivingBody where self.isWaiting, .complete where self.isWaiting: self.abort(.clientGone, now: now)
         case .receivingBody where !self.connection.input.isStalled: self.abort(.clientGone, now: now)
         case .complete where self.pool?.settings.abortsOnClose == true: self.abort(.clientGone, now: now)
@@ -164,11 +167,10 @@ extension Exchange {
         if let pool = self.pool { self.arm(pool, now: now) }
     }
 
-    /// The same for callers that have the exchange's pool at hand.
+    /// Sets the deadline using a pool that the caller already has.
     func arm(_ pool: LoopPool, now: UInt64) {
         self.connection.arm(.exchange, now: now, after: ExchangeDeadline.time(of: self, pool))
     }
 
-    /// The exchange's next step did not come in time.
     func deadlineReached(now: UInt64) { self.proceed(ExchangeDeadline.reached(by: self, now: now), now: now) }
 }

@@ -3,9 +3,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The settings that an exchange has from its listener, its route and its pool, and small helpers.
+/// Effective settings from the listener, route and pool, and small helpers.
 extension Exchange {
-    /// The request whose head was just parsed, as conditions, hash keys and limits look at it.
+    /// Returns a view of the just-parsed request for route conditions, hash keys and limits.
     func view(_ raw: UnsafeRawBufferPointer) -> RequestView {
         let connection = self.connection
         return RequestView(
@@ -19,22 +19,21 @@ extension Exchange {
         )
     }
 
-    /// The fields that say who the client is; nil where its listener has none.
+    /// The request's identity headers, or nil if the listener has none.
     var proven: ProvenFields? { self.identity.fields ?? self.connection.listener.proven }
 
-    /// Bytes of the request's body at most.
     var bodySizeMax: UInt64 { self.route?.bodySizeMax ?? self.connection.listener.settings.bodySizeMax }
 
-    /// How long the client may take for the next part of its body, in nanoseconds.
+    /// The timeout between request body reads, in nanoseconds.
     var bodyTimeout: UInt64 {
-        // Calls of gRPC may be silent for long, in either direction.
+        // gRPC streams may be idle for a long time in either direction.
         if self.connection.stream?.isCall == true, let pool = self.pool {
             return self.route?.idleTimeout ?? pool.settings.idleTimeout
         }
         return self.route?.bodyTimeout ?? self.connection.listener.settings.bodyTimeout
     }
 
-    /// Counts a request that has come, and forgets the one before.
+    /// Counts a new request and resets the state of the previous one.
     func count(now: UInt64) {
         self.worker.exchangeCount += 1
         self.record.begin(now: now)
@@ -45,23 +44,23 @@ extension Exchange {
         self.alternativePort = 0
     }
 
-    /// A hash of the exchange's client and path, by which passive health tells failures of one request from those of several.
+    /// A hash of the client and path, which lets passive health checks tell one failing request from many.
     var requestMark: UInt64 { RequestMark.make(client: self.connection.client.address, head: self.requestHead) }
 
     /// Sets the exchange's pool.
     ///
-    /// Mostly it is the one before, and not assigning that again saves counting references.
+    /// It is usually unchanged, and skipping the assignment avoids reference counting.
     func usePool(_ pool: LoopPool) {
         if self.pool !== pool { self.pool = pool.latest }
     }
 
-    /// Notes that the request, or the last of it, goes to the backend.
+    /// Records when the request or its last byte was sent.
     func noteSent(now: UInt64) {
         self.record.sent = now
         self.attempt?.sent = now
     }
 
-    /// The connection to the backend; nil where there is none.
+    /// The current attempt's backend connection, if any.
     var upstream: UpstreamHandler? {
         get { self.attempt?.connection }
         set { self.attempt?.connection = newValue }
@@ -69,7 +68,7 @@ extension Exchange {
 
     func isInFlight(at backend: BackendShared) -> Bool { self.attempt != nil && self.backend?.shared === backend }
 
-    /// Whether an incomplete head of an answer has arrived.
+    /// Whether part of a response head has arrived.
     var hasAnswerBegun: Bool { self.attempt?.tail != nil }
 
     /// Queues bytes for the client.
@@ -78,16 +77,16 @@ extension Exchange {
         self.connection.enqueue(bytes)
     }
 
-    /// Queues an answer of the node's own.
+    /// Queues a local response.
     func write(_ answer: OwnAnswer) {
         self.record.status = answer.status
         self.write(answer.bytes)
     }
 
-    /// Sends the client the last bytes of an answer.
+    /// Sends the last bytes of a response.
     func writeLast(_ bytes: ByteBuffer) {
         self.record.bytesOut &+= UInt64(bytes.readableBytes)
-        // Where the connection ends behind them, they are sent together with its end.
+        // If the connection closes next, let the close flush them.
         if self.machine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 

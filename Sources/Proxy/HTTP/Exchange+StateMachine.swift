@@ -1,23 +1,24 @@
 import Routing
 
-/// What an exchange may do next: one request of a downstream connection and its response.
+/// The state machine of one request and its response.
 ///
-/// No I/O: each event is a mutating function, and where there is something to decide it returns a named action. The
-/// handlers at both sides perform the actions. The request, the upstream connection and the response advance on their
-/// own, since a backend may answer before it has the whole request.
+/// It does no I/O: each event is a mutating function that may return an action for the caller to perform. The request,
+/// upstream and response states advance independently, since a backend may respond before it has the whole request.
 ///
-/// An exchange that changes the protocol becomes a tunnel and takes both connections with it: none of them ever serves
-/// another exchange.
+/// An upgraded exchange becomes a tunnel, and neither connection is reused.
 struct ExchangeStateMachine {
     enum Request: Equatable {
         /// No exchange: between two requests. Can transition to ``receivingBody`` and ``complete``.
         case idle
-        /// The head is known, the body is not all in. Can transition to ``complete``.
+        /// The head is parsed and the body is incomplete.
+        ///
+        /// Can transition to ``complete``.
         case receivingBody
         /// The whole request was received. Can transition to ``idle`` when the exchange ends, and to ``tunnel``.
         case complete
-        /// The client's bytes are another protocol's and go on as they come. Can transition to ``complete`` when the client
-        /// sends no more, and to ``idle``.
+        /// Client bytes are relayed as they are.
+        ///
+        /// Can transition to ``complete`` on half-close, and to ``idle``.
         case tunnel
     }
 
@@ -34,38 +35,43 @@ struct ExchangeStateMachine {
     }
 
     enum Response: Equatable {
-        /// Nothing of a final response was sent to the client. Can transition to ``receivingBody``, ``complete`` and
-        /// ``tunnel``.
+        /// No final response head has been sent to the client.
+        ///
+        /// Can transition to ``receivingBody``, ``complete`` and ``tunnel``.
         case pending
         /// The head was sent. Can transition to ``complete``.
         case receivingBody
-        /// All was sent. Can transition to ``pending`` when the next exchange begins.
+        /// The whole response was sent.
+        ///
+        /// Can transition to ``pending`` when the next exchange begins.
         case complete
-        /// The backend's bytes are another protocol's and go on as they come. Can transition to ``complete`` when the backend
-        /// sends no more, while the client may.
+        /// Backend bytes are relayed as they are.
+        ///
+        /// Can transition to ``complete`` when the backend half-closes.
         case tunnel
     }
 
-    /// How an attempt with a backend failed before a byte of its answer came.
+    /// How an attempt failed before any response bytes arrived.
     enum AttemptFailure: Equatable {
-        /// No connection came about, so nothing was sent.
+        /// Connecting failed, so nothing was sent.
         case connect(AnswerReason)
         /// The connection ended after the request, or a part of it, was sent.
         case closed
-        /// The backend ended the exchange and kept the connection, which others share.
+        /// The backend reset the stream but kept the multiplexed connection open.
         case reset
-        /// The backend said that it did not look at the request.
+        /// The backend signaled that it did not process the request.
         case refused
     }
 
     /// What to do about a failed attempt.
     enum FailureAction: Equatable {
-        /// Send the request again over a new connection, to any backend: a kept connection was stale, which says nothing
-        /// about the backend.
+        /// Retry on a new connection to any backend.
+        ///
+        /// A stale keep-alive connection is not a backend failure.
         case retryFresh
         /// Send the request again to a backend that was not tried yet.
         case retryElsewhere
-        /// Give up and answer.
+        /// Send an error response.
         case answer(AnswerReason)
     }
 
@@ -74,9 +80,9 @@ struct ExchangeStateMachine {
         case forwardInterim
         /// Leave out an interim head that the client would not understand.
         case dropInterim
-        /// Forward the head; with `close` it says that the connection ends after the response.
+        /// Forward the final head, with `Connection: close` if `close` is true.
         case forward(close: Bool)
-        /// Forward the head and open the tunnel, if the backend changes to the protocol that it was asked for.
+        /// Forward the head and open the tunnel, if the backend switched to the requested protocol.
         case changeProtocol
         /// The backend broke the protocol.
         case invalid
@@ -84,36 +90,35 @@ struct ExchangeStateMachine {
 
     /// What happens to the two connections when the response is complete.
     struct EndAction: Equatable {
-        /// Whether the upstream connection may be kept.
+        /// Whether the upstream connection may be reused.
         var keepUpstream: Bool
-        /// What becomes of the client's connection.
         var downstream: Downstream
 
-        /// What becomes of the client's connection.
+        /// The action for the client connection.
         enum Downstream: Equatable {
-            /// It waits for the next request.
+            /// Keep it open for the next request.
             case keep
-            /// It is closed when all is written.
+            /// Close it after pending writes.
             case close
-            /// It is closed when all is written and the client has had a chance to read it: bytes of the client may be
-            /// on their way, and a reset would destroy the response (RFC 9112 section 9.6).
+            /// Use a lingering close, because unread client data would cause a reset that destroys the response (RFC
+            /// 9112 section 9.6).
             case linger
         }
     }
 
-    /// Interim responses at most before the final one; more is a broken backend.
+    /// The maximum number of interim responses before the final one.
     static let interimMax = 16
 
     private(set) var request = Request.idle
     private(set) var upstream = Upstream.none
     private(set) var response = Response.pending
-    /// Whether all that was sent of the request is still at hand and can be sent again.
+    /// Whether everything sent so far is still buffered for a retry.
     private(set) var isReplayable = true
     /// Whether the connection ends after this response.
     private(set) var closeAfterResponse = false
-    /// What makes the request go to another backend.
+    /// The retry rules in effect.
     private(set) var rules = RetryRules()
-    /// Whether two backends may work on the request.
+    /// Whether the request is idempotent, or the retry rules treat it as such.
     private(set) var isRepeatable = false
     /// Whether the exchange is, or was at its end, a tunnel.
     private(set) var isTunnel = false
@@ -122,12 +127,12 @@ struct ExchangeStateMachine {
     private var attempts = 0
     /// Whether a backend may have seen something of the request.
     private var isSent = false
-    /// Whether a kept connection was stale for this request.
+    /// Whether this request has already hit a stale keep-alive connection.
     private var wasStale = false
     private var interims = 0
     private var upstreamKeepAlive = false
 
-    /// Whether an exchange is under way.
+    /// Whether an exchange is in progress.
     var isActive: Bool { self.request != .idle }
 
     /// A request's head was accepted.
@@ -150,13 +155,13 @@ struct ExchangeStateMachine {
         self.upstreamKeepAlive = false
     }
 
-    /// The request's pool or route has rules of its own.
+    /// Applies the retry rules of the pool or route.
     mutating func follow(_ rules: RetryRules) {
         self.rules = rules
         if rules.includesNonIdempotent { self.isRepeatable = true }
     }
 
-    /// The backend is to be asked for another protocol, since the client wants it.
+    /// The client requested an upgrade that will be forwarded to the backend.
     mutating func protocolWanted() {
         self.asksForProtocol = true
     }
@@ -166,7 +171,7 @@ struct ExchangeStateMachine {
         self.request = .complete
     }
 
-    /// The request waits for a backend with room.
+    /// The request is queued until a backend has capacity.
     mutating func queued() {
         self.upstream = .queued
     }
@@ -184,18 +189,20 @@ struct ExchangeStateMachine {
         self.isSent = true
     }
 
-    /// Whether any backend may get the request, also one that could not be reached before.
+    /// Whether the request may wait for an unreachable backend to recover.
     var mayAwaitBackend: Bool {
         !self.isSent && self.response == .pending && self.rules.onConnectFailure && self.rules.attemptsMax > 1
     }
 
-    /// No backend can be reached, and the request waits for one to come back; what was tried before is of no account then.
+    /// The request waits for a backend to recover.
+    ///
+    /// Earlier attempts no longer count.
     mutating func awaitsBackend() {
         self.upstream = .queued
         self.attempts = 0
     }
 
-    /// The exchange waits again for a connection that already has the whole request.
+    /// The exchange falls back to an earlier connection that already has the whole request.
     mutating func returned() {
         self.upstream = .attached(reused: false)
     }
@@ -205,20 +212,15 @@ struct ExchangeStateMachine {
         self.upstream = .none
     }
 
-    /// A part of the body was sent that is not kept.
+    /// Part of the body was sent without being buffered for a retry.
     mutating func bodySentWithoutCopy() {
         self.isReplayable = false
     }
 
-    /// An attempt failed before any byte of the answer.
+    /// Decides whether to retry an attempt that failed before any response bytes arrived.
     ///
-    /// RFC 9110 section 9.2.2: only an idempotent request may be sent twice; RFC 9112 section 9.3.1 for kept connections.
-    ///
-    /// - Parameters:
-    ///   - failure: How it failed.
-    ///   - isAffordable: Whether the pool bears one more attempt at something that a backend may have worked on; asked last,
-    ///     and only where all else allows it.
-    /// - Returns: What to do about it.
+    /// Only idempotent requests may be sent twice (RFC 9110 section 9.2.2; RFC 9112 section 9.3.1 for keep-alive
+    /// connections). `hasRetryBudget` is evaluated last, and only for a request that a backend may have processed.
     mutating func attemptFailed(
         _ failure: AttemptFailure,
         isAffordable: @autoclosure () -> Bool = true
@@ -231,8 +233,8 @@ struct ExchangeStateMachine {
             return mayTryAgain && self.rules.onConnectFailure ? .retryElsewhere : .answer(reason)
         case .closed, .reset:
             guard self.isRepeatable, self.isReplayable else { return .answer(.connectionTerminated) }
-            // A stale connection is no failure of the backend, so it does not count as an attempt. That holds once: where
-            // exchanges share connections, the next one may have served others too.
+            // A stale connection is not a backend failure, so it does not count as an attempt. Allow this only once:
+            // with multiplexing, the next connection may be a reused one too.
             if failure == .closed, previous == .attached(reused: true), !self.wasStale,
                 self.attempts < max(2, self.rules.attemptsMax)
             {
@@ -249,7 +251,7 @@ struct ExchangeStateMachine {
         }
     }
 
-    /// Whether a failure says nothing about the backend: a kept connection was just ending, or took no more streams.
+    /// Whether the failure is due to a reused connection that was closing or refusing streams, not to the backend.
     func isStale(_ failure: AttemptFailure) -> Bool {
         switch failure {
         case .refused: true
@@ -258,36 +260,35 @@ struct ExchangeStateMachine {
         }
     }
 
-    /// Whether the request could leave its backend for another one, which would have all of it, while the client has seen
-    /// nothing of an answer.
+    /// Whether the whole request can be resent to another backend, with no response sent to the client yet.
     var canLeave: Bool {
         guard case .attached = self.upstream, self.request == .complete, self.response == .pending else { return false }
         return self.isRepeatable && self.isReplayable && self.attempts < self.rules.attemptsMax
     }
 
-    /// Checks found the backend down while nothing of its answer had come.
+    /// Health checks marked the backend down before it responded.
     ///
-    /// - Returns: Whether the request goes to another backend; else it waits on for this one.
+    /// - Returns: True to fail over, false to keep waiting.
     mutating func backendWentDown() -> Bool {
         guard self.canLeave else { return false }
         self.upstream = .none
         return true
     }
 
-    /// A head came from the backend.
+    /// A response head arrived from the backend.
     ///
     /// - Parameters:
     ///   - status: The status code, 100 to 599.
-    ///   - keepAlive: Whether the backend keeps its connection.
-    ///   - endsByClosing: Whether the client can only know the body's end by the connection's.
-    ///   - draining: Whether the node wants connections to end.
-    /// - Returns: What to do with it.
+    ///   - keepAlive: Whether the backend keeps its connection open.
+    ///   - endsByClosing: Whether the body sent to the client is close-delimited.
+    ///   - draining: Whether the client connection is draining.
+    /// - Returns: The action to take.
     mutating func responseHead(status: Int, keepAlive: Bool, endsByClosing: Bool, draining: Bool) -> ResponseHeadAction
     {
         if status < 200 {
             if status == 101, self.asksForProtocol { return .changeProtocol }
             self.interims += 1
-            // A backend that was not asked may not change the protocol.
+            // An unrequested 101 is a protocol error.
             guard status != 101, self.interims <= Self.interimMax else { return .invalid }
             self.isReplayable = false
             return self.isHTTP10 ? .dropInterim : .forwardInterim
@@ -298,7 +299,7 @@ struct ExchangeStateMachine {
         return .forward(close: self.closeAfterResponse)
     }
 
-    /// Both sides speak another protocol from now on.
+    /// The upgrade succeeded.
     mutating func tunnelOpened() {
         self.request = .tunnel
         self.response = .tunnel
@@ -306,27 +307,27 @@ struct ExchangeStateMachine {
         self.closeAfterResponse = true
     }
 
-    /// The backend sends no more through the tunnel; the client may go on.
+    /// The backend half-closed the tunnel; the client may continue sending.
     mutating func backendFinished() {
         self.response = .complete
     }
 
-    /// The response turned out to be broken before any of it went out: it is as if nothing had come.
+    /// The response turned out to be invalid before any of it was sent, so it can be replaced.
     mutating func responseRetracted() {
         self.response = .pending
     }
 
-    /// The node answers by itself; returns whether the answer must say that the connection ends.
+    /// Starts a local response, and returns whether it needs `Connection: close`.
     mutating func ownAnswer(closing: Bool, draining: Bool) -> Bool {
         self.response = .receivingBody
         if closing || draining || self.request != .complete { self.closeAfterResponse = true }
         return self.closeAfterResponse
     }
 
-    /// The response's last byte was forwarded; the exchange is over.
+    /// The last response byte was forwarded.
     ///
-    /// - Parameter unreadBytes: Whether bytes of the client were received and not used.
-    /// - Returns: What becomes of the connections.
+    /// - Parameter unreadBytes: Whether unprocessed client input is buffered.
+    /// - Returns: The action for both connections.
     mutating func responseEnded(unreadBytes: Bool) -> EndAction {
         let requestComplete = self.request == .complete
         let keepUpstream = self.upstreamKeepAlive && requestComplete

@@ -6,83 +6,82 @@ import NIOCore
 import Routing
 import Tracing
 
-/// One request and its answer.
+/// One HTTP request and its response.
 ///
-/// This file has the phases of an exchange in their order: admit, route, rewrite, pick, send, answer, account. The details of a
-/// phase are in the folder of its name. The first three return a ``Destination``, with which the pick begins: at once, or when
-/// what the request waits for is there. ``ExchangeStateMachine`` decides what an event means. Bytes come from the
-/// ``ClientConnection`` and from the connections of the ``Attempt``s; `+Events` has their other events, `+Ending` the ends
-/// without a complete answer.
+/// This file has the phases in order: admit, route, rewrite, pick, send, response, account. Each has a directory with
+/// the details. The first three produce a ``Destination``; the pick starts then, or when a suspended request resumes.
+/// ``ExchangeStateMachine`` interprets the events from the ``ClientConnection`` and the ``Attempt``s.
 ///
-/// Exchange objects are reused for later requests, also those of other connections. So code that ends an exchange may not touch
-/// it afterwards. Confined to its event loop.
+/// Exchange objects are reused, even by other connections, so code that ends an exchange must not touch it afterwards.
+/// Confined to its event loop.
 final class Exchange {
-    /// Keeps this exchange while it is unused.
+    /// The worker that pools this exchange.
     ///
-    /// A strong reference, since Swift retains and releases an unowned one at each use. Workers are never freed.
+    /// The reference is strong because Swift retains and releases an unowned one at each use. Workers are never freed.
     let worker: Worker
     /// The worker's parser; stored here, since each access through the worker would cost a reference count.
     let parser: HeadParser
-    /// Whose request it is; it outlives the exchange.
+    /// The client connection, which outlives the exchange.
     unowned(unsafe) private(set) var connection: ClientConnection
     var machine = ExchangeStateMachine()
 
     // The request.
     var method = HTTPWire.Method.other
     private(set) var isHTTP10 = false
-    /// The port of HTTP/3 that its answer tells of; 0 for none.
+    /// The HTTP/3 port to advertise in `Alt-Svc`, or 0 for none.
     var alternativePort: UInt16 = 0
-    /// The rewritten head, kept until the answer begins so that it can be sent again.
+    /// The rewritten head, buffered for retries until the response starts.
     var requestHead: ByteBuffer?
     var requestBody = BodyReader(RequestFraming.none)
-    /// What was sent of the body, kept for a retry while that is a single piece.
+    /// The body sent so far, buffered for retries as long as it is a single chunk.
     var replayBody: ByteBuffer?
-    /// What the route sets for the request; nil when it only names a pool.
+    /// The route's settings, or nil if the route only names a pool.
     var route: RouteSettings?
     var identity = RequestIdentity()
-    /// What few exchanges need.
+    /// Rarely needed state, allocated on demand.
     var extras: ExchangeExtras?
 
     // The backend.
     var pool: LoopPool?
     /// The backend that was tried last; nil before the first.
     var backend: LoopBackend?
-    /// The present attempt; nil while no backend has the request.
+    /// The current attempt, if any.
     var attempt: Attempt?
     var tried = TriedBackends()
     /// Whether a new connection is required, since a reused one was stale.
     var isFreshRequired = false
     private(set) var hashKey: UInt64 = 0
-    /// The session that the request belongs to; nil in pools without sticky cookies.
+    /// The request's sticky session; nil in pools without sticky cookies.
     var session: Session?
 
-    // The answer.
+    // The response.
     var answerBody = BodyReader(RequestFraming.none)
-    /// Whether only the connection's end tells the client where the answer ends.
+    /// Whether closing the client connection marks the end of the response body.
     var isEndedByClosing = false
-    /// The coding that the client wants, where answers may be compressed.
+    /// The negotiated content coding, if compression is enabled.
     var coding: ContentCoding?
     var record = ExchangeRecord()
     var line = RequestLine()
     var logLine: ByteBuffer?
-    /// Nil where the request is not traced.
+    /// Nil if the request is not traced.
     var span: SpanRecord?
 
     var queueLinks = QueueLinks()
 
-    /// An exchange for a connection; later it may serve others.
     init(for connection: ClientConnection) {
         self.worker = connection.worker
         self.parser = connection.worker.parser
         self.connection = connection
     }
 
-    /// The next request is this connection's.
+    /// Reassigns this pooled exchange to a connection.
     func serve(_ connection: ClientConnection) { self.connection = connection }
 
     // MARK: Admit
 
-    /// A request's head has come: does all that needs its bytes, which are gone afterwards, and finds out who answers.
+    /// Processes a parsed request head and returns its destination.
+    ///
+    /// `raw` is valid only during this call.
     func begin(_ raw: UnsafeRawBufferPointer, now: UInt64) -> Destination {
         let head = self.parser.request
         self.method = head.method
@@ -115,10 +114,10 @@ final class Exchange {
         return destination
     }
 
-    /// Asks the listener's limits, and goes on with the route of a request that they let in.
+    /// Checks the listener's bans and limits, then routes the request.
     private func admit(_ raw: UnsafeRawBufferPointer, now: UInt64) -> Destination {
         let (connection, listener) = (self.connection, self.connection.listener)
-        // Before all that could refuse it: an authority that gets no answer issues no certificate.
+        // ACME challenges bypass all limits, or certificate issuance would fail.
         if let answer = listener.settings.challenges?.answer(to: self.view(raw).path) {
             return self.prepare(for: .answer(answer), raw)
         }
@@ -144,7 +143,7 @@ final class Exchange {
 
     // MARK: Route
 
-    /// Finds the request's route and who answers it, and does all that needs the bytes of its head.
+    /// Matches the request to a route and prepares its destination.
     func findRoute(_ raw: UnsafeRawBufferPointer, _ search: RouteSearch) -> Destination {
         let (listener, budget) = (self.connection.listener, self.worker.scanBudget)
         let request = self.view(raw)
@@ -162,7 +161,9 @@ final class Exchange {
         }
     }
 
-    /// `token`: What the request's query had by the name that is for tokens; nil for nothing.
+    /// Returns the destination for a routing result.
+    ///
+    /// `token` is the value of the token query parameter, if any.
     private func destination(
         by found: FoundRoute,
         _ search: RouteSearch,
@@ -188,7 +189,9 @@ final class Exchange {
         }
     }
 
-    /// Does all that needs the request's bytes once it is known who answers; a backend may turn out not to get the request.
+    /// Finishes the work that needs the raw head.
+    ///
+    /// This may replace a pool with a local response.
     func prepare(for destination: Destination, _ raw: UnsafeRawBufferPointer) -> Destination {
         var destination = destination
         if case .pool(let forwarding) = destination, let pool = self.pool {
@@ -206,7 +209,7 @@ final class Exchange {
 
     // MARK: Rewrite
 
-    /// Rewrites the head for backends of the pool; returns who answers instead where none of them gets the request.
+    /// Rewrites the head for the pool, or returns another destination if the request must not be forwarded.
     private func rewrite(_ raw: UnsafeRawBufferPointer, for pool: LoopPool, _ routed: Forwarding) -> Destination {
         let upgrade = self.parser.request.hasUpgrade ? Tunnel.wantedProtocol(of: self, raw) : nil
         if let upgrade {
@@ -238,7 +241,7 @@ final class Exchange {
             self.machine.follow(plan.rules)
             pool.retryBudget.requestBegan(now: self.record.started)
         }
-        // Tunnels are not mirrored: in the copy nobody would respond to what the backend sends.
+        // Upgrades are not mirrored, since the mirrored tunnel would have no client.
         if let mirror = forwarding.mirror, upgrade == nil, let copy = Mirroring.copy(of: self, raw, for: mirror) {
             self.useExtras().mirror = copy
         }
@@ -247,7 +250,7 @@ final class Exchange {
 
     // MARK: Pick
 
-    /// Starts to process the request: the bytes of its original head are not needed any more.
+    /// Sends the request to its destination, once the raw head is no longer needed.
     func start(_ destination: Destination, now: UInt64) {
         switch destination {
         case .pool(let forwarding): if let pool = self.pool { self.start(in: pool, forwarding, now: now) }
@@ -275,7 +278,7 @@ final class Exchange {
         self.awaitBody(asking: forwarding.answersExpect, now: now)
     }
 
-    /// Picks a backend for a request that need not wait for more of its body; its copy goes to the mirror.
+    /// Picks a backend and mirrors the request, once any body buffering is done.
     func dispatch(to pool: LoopPool, now: UInt64) {
         let connection = self.connection
         if self.extras != nil { RequestBuffering.sayLength(of: self) }
@@ -284,11 +287,9 @@ final class Exchange {
         if connection.exchange === self, self.extras != nil { Mirroring.send(self, now: now) }
     }
 
-    /// Picks a backend and sends the request there; waits or answers when there is none.
-    ///
-    /// `reason`: The answer when no backend is left.
+    /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
     func pick(from pool: LoopPool, orAnswer reason: AnswerReason = .noBackend, now: UInt64) {
-        // New requests wait behind those that wait already; a retry has waited before.
+        // New requests join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
             if let lease = self.acquireReserved(from: pool, now: now) {
                 self.send(lease, of: pool, now: now)
@@ -306,7 +307,7 @@ final class Exchange {
 
     // MARK: Send
 
-    /// Sends the request to the backend at which it has a slot.
+    /// Sends the request to the leased backend, on a pooled connection if possible.
     func send(_ lease: consuming Lease, of pool: LoopPool, now: UInt64) {
         let backend = lease.backend
         self.backend = backend
@@ -321,9 +322,9 @@ final class Exchange {
         self.connect(to: backend, of: pool, now: now)
     }
 
-    // MARK: Answer
+    // MARK: Response
 
-    /// Bytes of a backend have come.
+    /// Handles response bytes from a backend.
     func responseBytes(_ arrived: consuming ByteBuffer, from upstream: UpstreamHandler) {
         var bytes = arrived
         if self.extras != nil, !Hedge.decide(self, by: &bytes, from: upstream) { return }
@@ -336,12 +337,12 @@ final class Exchange {
         case .unfit(let reason): self.giveUp(reason, now: now)
         case .invalid(let fault): self.proceed(Failover.answerRefused(self, fault), now: now)
         case .complete:
-            // Bytes behind the answer's end belong to no request: such a connection is not kept.
+            // Extra bytes after the response make the connection unsafe to reuse.
             let isClean = bytes.readableBytes == 0 && !self.answerBody.isLoose
             self.finish(nil, isClean: isClean, now: now)
         case .goesOn:
             if bytes.readableBytes > 0 { self.attempt?.tail = bytes }
-            // A head that arrives in small pieces gets no more time than one that comes at once.
+            // A trickling head does not extend the response timeout.
             if self.machine.response != .pending { self.arm(now: now) }
             if self.machine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
                 self.connection.useStalledInput()
@@ -351,15 +352,12 @@ final class Exchange {
 
     // MARK: Account
 
-    /// Ends the exchange when its answer is complete; it may not be touched afterwards.
+    /// Ends the exchange after a complete response; it must not be touched afterwards.
     ///
-    /// - Parameters:
-    ///   - reason: Why the node has ended it; nil where the backend has.
-    ///   - isClean: Whether the connection to the backend may serve another.
-    ///   - now: The time.
+    /// `reason` is set if Apus ended it with an error. `isClean` allows the backend connection to be reused.
     func finish(_ reason: AnswerReason?, isClean: Bool = false, now: UInt64) {
         let connection = self.connection
-        // A client that is still sending is to get the answer when it is done.
+        // Drain the rest of the upload so that the client can read the response.
         if self.machine.request == .receivingBody { connection.unwantedInput = UnwantedInput(restOf: self) }
         let action = self.machine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
         let attempt = self.attempt.take()
@@ -369,7 +367,7 @@ final class Exchange {
         connection.goOn(action.downstream, now: now)
     }
 
-    /// Releases all that the exchange holds, and has it counted and logged.
+    /// Releases the exchange's resources and records it in metrics and logs.
     func close(_ reason: AnswerReason?, now: UInt64) {
         self.worker.exchangeCount -= 1
         let trace = self.span == nil ? nil : Spans.close(self, reason)

@@ -4,71 +4,70 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// State that most exchanges do without.
+/// Rarely needed exchange state, allocated on demand.
 ///
-/// It is made for those whose route answers, looks at the body or mirrors, and for those that ask for another protocol. All of it
-/// outlives the phase that finds it out; what only the next call needs is passed on to that.
+/// Direct responses, body inspection, mirroring and upgrades use it. It holds only state that outlives a phase;
+/// anything else is passed as an argument.
 final class ExchangeExtras {
-    /// What the route writes with values of the request; nil for a route without such texts.
+    /// The route's templates rendered for this request, if it has any.
     var written: RouteTemplates.Written?
-    /// The values of the request for an error text of the node's own; nil where the head that a backend gets is enough.
+    /// Request data for error pages, or nil if the forwarded head is enough.
     var notes: AnswerNotes?
     var file: FileBody?
     var compressed: CompressedBody?
-    /// The tags of the client's cached copies, where the backend knows them by others; see ``EncodedTag``.
+    /// The client's `If-None-Match` value, if it was rewritten for the backend; see ``EncodedTag``.
     var knownTags: [UInt8]?
-    /// Nil once all is known that the pick of a backend needs.
+    /// Set while the request is suspended before a backend is picked.
     var pause: Pause?
-    /// Bytes of a body that was inspected and not yet sent to the backend.
+    /// The number of body bytes inspected but not yet forwarded.
     var waitingBytes = 0
-    /// Whether the request has a login that counts for the backend's whole connection.
+    /// Whether the request uses connection-based authentication, such as NTLM.
     var logsInConnection = false
-    /// The copy that is being built for another pool.
+    /// The copy being built for the mirror pool.
     var mirror: MirrorCopy?
-    /// Why the backend's answer was refused.
+    /// Why the request or the backend's response was rejected.
     var fault: AnswerFault?
-    /// Backends that failed, each with its reason, where the exchange has a line in the access log.
+    /// The failed backends and their reasons, for the access log.
     var failedAttempts = ""
-    /// The access log that the exchange's line was begun for, where a reload has put another in its place.
+    /// The access log that this exchange's line was started for, if a reload has replaced it.
     var accessLog: LoopAccessLog?
-    /// How fast the client sends its body; nil where that does not matter.
+    /// Tracks the client's upload rate, if a minimum applies.
     var pace: ClientPace?
-    /// How fast the client reads its answer; nil as long as it does not hold that up, or where it does not matter.
+    /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.
     var readingPace: ClientPace?
-    /// The earlier attempt, while two backends have the request (``Hedge``); nil while only one has it.
+    /// The first attempt of a hedged request (``Hedge``).
     var earlier: Attempt?
     /// Whether two backends have the request.
     var isHedged: Bool { self.earlier != nil }
-    /// Set while the exchange waits for a backend to come back, and when it looks for one again.
+    /// Set while the exchange waits for a backend to recover, including its repeated picks.
     var awaited: Exchange.AwaitedReturn?
-    /// Why no backend that was tried could have the request, before it entered the pool's queue.
+    /// Why earlier attempts failed before the request was queued.
     var reasonBefore: AnswerReason?
     var slots = RequestSlots()
-    /// Whom the request may count against, by each rule of `ban`.
+    /// The client as identified by each `ban` rule.
     var suspects: [Suspect] = []
-    /// Whether its password or token was wrong.
+    /// Whether the request had an invalid password or token.
     var hasFailedToSignIn = false
-    /// The protocol that the backend was asked to change to, as the client wrote it; nil for none.
+    /// The requested upgrade protocol, in the client's spelling.
     var upgrade: [UInt8]?
-    /// Names of the answer's trailers that belong to the backend's connection, and are not forwarded.
+    /// The names of hop-by-hop response trailers, which are not forwarded.
     var responseHopNames = FieldNames()
-    /// Names of the request's trailers that belong to the client's connection or say who the client is, and are not forwarded.
+    /// The names of hop-by-hop and identity trailers of the request, which are not forwarded.
     var requestHopNames = FieldNames()
 
-    /// Memory that this holds, in bytes, as an event loop counts it.
+    /// The memory charged to the event loop's buffer limit, in bytes.
     var heldBytes: Int {
         (self.pause?.heldBytes ?? 0) + self.waitingBytes + (self.mirror?.heldBytes ?? 0)
     }
 
-    /// Releases what counts until the exchange's end.
+    /// Releases buffer memory, limit slots and the encoder.
     func release(on worker: Worker) {
         worker.heldBytes -= self.heldBytes
         self.slots.releaseAll()
         self.compressed?.end()
     }
 
-    /// The body that is being read to find the route, which is no longer kept here: a second copy would have to be copied before
-    /// it grows.
+    /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.
     func takeHeldBody() -> HeldBody? {
         guard case .route(let held)? = self.pause else { return nil }
         self.pause = nil
@@ -76,18 +75,18 @@ final class ExchangeExtras {
     }
 }
 
-/// What a request waits for before a backend is picked for it, with all that is known of it by then.
+/// The reason a request is suspended before a backend is picked, with the state needed to resume it.
 enum Pause {
-    /// Its body, on which its route depends.
+    /// Routing depends on the request body.
     case route(HeldBody)
-    /// The proof of who its client is.
+    /// Authentication is in progress.
     case authentication(UnprovenRequest)
-    /// What the disk has for it.
+    /// A static file lookup is in progress.
     case file(FileRequest)
-    /// Its whole body, which the pool wants to have first.
+    /// The pool buffers whole request bodies.
     case body(BodyReader)
 
-    /// What a pause is for, without what it keeps.
+    /// The kind of suspension, without its state.
     enum Purpose { case route, authentication, file, body }
 
     var purpose: Purpose {
@@ -99,7 +98,7 @@ enum Pause {
         }
     }
 
-    /// The request that waits for an answer from elsewhere; nil for one that waits for its body.
+    /// The request that waits for an asynchronous result, or nil if it waits for its body.
     var request: HeldRequest? {
         switch self {
         case .authentication(let held): held
@@ -108,7 +107,6 @@ enum Pause {
         }
     }
 
-    /// Memory that this holds, in bytes.
     var heldBytes: Int {
         if case .route(let held) = self { return held.heldBytes }
         return self.request?.heldBytes ?? 0

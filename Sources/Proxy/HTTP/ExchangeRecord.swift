@@ -1,28 +1,28 @@
-/// What is remembered of an exchange for metrics and the access log.
+/// The timings and results of an exchange, for metrics and the access log.
 ///
-/// Times are nanoseconds of the monotonic clock.
+/// Times are monotonic nanoseconds.
 struct ExchangeRecord {
     /// When the request's head was complete.
     var started: UInt64 = 0
-    /// When the request was sent to the backend that answered.
+    /// When the request was sent to the backend that responded.
     var sent: UInt64 = 0
     /// When the first byte of the response came.
     var answered: UInt64 = 0
     /// The status that was sent to the client; 0 when none was.
     var status = 0
-    /// What became of a call of gRPC; nil for other requests.
+    /// The gRPC status, or nil for other requests.
     var callStatus: Int?
     /// Bytes of the response sent to the client, head included.
     var bytesOut: UInt64 = 0
     /// Attempts that failed before the last one.
     var retries = 0
 
-    /// Nanoseconds from the exchange's beginning to a moment of it; nil for one that did not come.
+    /// Returns the nanoseconds from the start of the exchange to a timestamp, or nil if that is unset.
     func time(of moment: UInt64) -> UInt64? {
         moment > 0 && moment >= self.started ? moment - self.started : nil
     }
 
-    /// Forgets the last exchange.
+    /// Resets the record for a new exchange.
     mutating func begin(now: UInt64) {
         self.started = now
         self.sent = 0

@@ -1,11 +1,11 @@
-/// The version of HTTP that a client's request came in.
+/// The HTTP version of a client request.
 enum HTTPVersion: Int, CaseIterable {
     case http10
     case http11
     case http2
     case http3
 
-    /// As the access log has it.
+    /// The name used in the access log.
     var name: StaticString {
         switch self {
         case .http10: "HTTP/1.0"
@@ -15,7 +15,7 @@ enum HTTPVersion: Int, CaseIterable {
         }
     }
 
-    /// As traces and metrics have it.
+    /// The number used in traces and metrics.
     var number: StaticString {
         switch self {
         case .http10: "1.0"
@@ -29,7 +29,7 @@ enum HTTPVersion: Int, CaseIterable {
 extension Exchange {
     var version: HTTPVersion { self.connection.stream?.peer.version ?? (self.isHTTP10 ? .http10 : .http11) }
 
-    /// Counts the request that was just parsed by its version, and notes whether its answer tells of HTTP/3.
+    /// Counts the just-parsed request by version, and decides whether its response advertises HTTP/3.
     func noteVersion(_ raw: UnsafeRawBufferPointer) {
         let listener = self.connection.listener
         listener.metrics.versions[self.version.rawValue] &+= 1

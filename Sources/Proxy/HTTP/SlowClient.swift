@@ -2,10 +2,9 @@ import EventLoops
 import NIOCore
 import Routing
 
-/// Clients that send or read so little at a time that no timeout would ever free what they hold.
+/// Detects clients that transfer just enough data to evade timeouts (Slowloris and slow-read attacks).
 enum SlowClient {
-    /// A part of a body came and more is to follow; false when `received`, the bytes in all, is too little for the time that it
-    /// took.
+    /// Returns false if `received`, the body size so far, is below the minimum rate.
     static func keepsSending(_ exchange: Exchange, _ received: UInt64, now: UInt64) -> Bool {
         let rate = exchange.connection.listener.settings.minRate
         guard rate > 0 else { return true }
@@ -17,7 +16,9 @@ enum SlowClient {
         return !pace.isTooSlow(bytes: received)
     }
 
-    /// The client has stopped taking its answer, or has resumed; false when it has read too slowly, and so lost its connection.
+    /// Checks the download rate when writability changes.
+    ///
+    /// Aborts the connection and returns false if it is too low.
     static func keepsReading(_ exchange: Exchange, now: UInt64) -> Bool {
         let connection = exchange.connection
         let rate = connection.listener.settings.minRate
@@ -31,12 +32,12 @@ enum SlowClient {
         return false
     }
 
-    /// Whether bytes for the client are queued and some were sent since the last call: then its deadline is extended.
+    /// Extends the deadline and returns true if output is queued and some has been sent since the last call.
     static func isStillWriting(_ client: ClientConnection, now: UInt64) -> Bool {
         client.queuedBytes > 0 && self.isStillReading(client, now: now)
     }
 
-    /// Whether a client that holds its answer up has read some of it since the last call: then its deadline is extended.
+    /// Extends the deadline and returns true if the client has read enough since the last call.
     static func isStillReading(_ client: ClientConnection, now: UInt64) -> Bool {
         let left = client.connection?.untakenBytes ?? 0
         let before = client.untakenBytes
@@ -46,7 +47,7 @@ enum SlowClient {
         if let exchange = client.exchange {
             guard self.isFastEnough(exchange, now: now) else { return false }
         } else if left < before {
-            // Once the exchange is over no pace is measured any more, so the client must have read enough since the last call.
+            // There is no rate tracker after the exchange, so check the progress since the last call.
             let wanted = Double(listener.settings.minRate) * Double(listener.settings.idleTimeout) / 1e9
             guard Double(before - left) >= wanted else { return false }
         }
@@ -54,16 +55,17 @@ enum SlowClient {
         return true
     }
 
-    /// Whether a client that has just read some of what is queued reads fast enough.
+    /// Checks the download rate of a client that has made some progress.
     ///
-    /// Otherwise its rate is checked only when more can be written to it, and a slow client may never read enough for that.
+    /// The rate is otherwise checked only when the connection becomes writable, which may never happen for a slow
+    /// client.
     private static func isFastEnough(_ exchange: Exchange, now: UInt64) -> Bool {
         guard var pace = exchange.extras?.readingPace else { return true }
         pace.waitEnded(now: now)
         return !pace.isTooSlow(bytes: self.readBytes(of: exchange))
     }
 
-    /// Bytes of the answer that have left for the client.
+    /// Returns the number of response bytes that have left the output queue.
     private static func readBytes(of exchange: Exchange) -> UInt64 {
         UInt64(max(0, Int(clamping: exchange.record.bytesOut) - exchange.connection.queuedBytes))
     }

@@ -2,15 +2,14 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// What a client sends behind the last answer of its connection: it is read and thrown away, since a connection with unread
-/// bytes would be reset, and the answer lost.
+/// Reads and discards client input after the last response, since closing with unread data resets the connection.
 ///
-/// A client that is still sending a request's body reads the answer when it is done. It may take its time for that, within the
-/// limits that hold for any body.
+/// A reset could destroy the response. A client that is still uploading may finish its body, within the usual timeout
+/// and rate limits, before it reads the response.
 final class UnwantedInput {
-    /// Nanoseconds that a client has to read the last answer and to end the connection: as nginx's `lingering_timeout`.
+    /// Nanoseconds the client has to read the last response and close, like nginx's `lingering_timeout`.
     static let lingerTime: UInt64 = 5_000_000_000
-    /// The most bytes beyond the request's body that are thrown away.
+    /// The maximum number of bytes discarded beyond the request body.
     private static let sizeMax = 64 << 20
 
     /// The rest of the request's body.
@@ -21,39 +20,38 @@ final class UnwantedInput {
     private let bodyPause: UInt64
     private var size = 0
 
-    /// For a connection on which no request body is unfinished.
+    /// Creates the state for a connection with no unfinished request body.
     init() {
         self.body = BodyReader(RequestFraming.none)
         self.bodyPause = 0
     }
 
-    /// The rest of a body.
+    /// Discards the rest of a body.
     ///
-    /// - Parameters:
-    ///   - body: Reads it.
-    ///   - pause: Nanoseconds between two parts at most.
-    ///   - rate: Bytes a second at least; 0 for any rate.
+    /// `timeout` is the maximum time between reads in nanoseconds. `rate` is the minimum in bytes per second, or 0 for
+    /// none.
     init(_ body: BodyReader, pause: UInt64, rate: UInt64) {
         self.body = body
         self.bodyPause = pause
         self.pace = rate > 0 ? ClientPace(rate: rate, grace: pause) : nil
     }
 
-    /// The rest of a request whose answer the client has already.
+    /// Discards the rest of a request that already has its response.
     convenience init(restOf exchange: Exchange) {
         let rate = exchange.connection.listener.settings.minRate
         self.init(exchange.requestBody, pause: exchange.bodyTimeout, rate: rate)
     }
 
-    /// Whether some of the request's body is still to come.
     var isBody: Bool { !self.body.isComplete }
 
-    /// Nanoseconds that the client may be silent for.
+    /// The current read timeout in nanoseconds.
     var pause: UInt64 { self.isBody ? max(self.bodyPause, Self.lingerTime) : Self.lingerTime }
 
     func waitBegan(now: UInt64) { self.pace?.waitBegan(now: now) }
 
-    /// Throws bytes away; false when there are too many, or too few for the time that they took.
+    /// Discards bytes.
+    ///
+    /// Returns false if there are too many or they arrive too slowly.
     func discard(_ arrived: ByteBuffer, now: UInt64) -> Bool {
         guard self.isBody else {
             self.size += arrived.readableBytes
@@ -64,7 +62,7 @@ final class UnwantedInput {
         self.tail = ByteBuffer()
         switch self.body.read(&bytes, as: .plain, emit: { _ in }) {
         case .complete: return true
-        // Behind broken framing nothing counts as the body any more.
+        // After a framing error, the rest is not treated as body.
         case .failed: self.body = BodyReader(RequestFraming.none)
         case .needsMore: self.tail = bytes
         }
@@ -75,7 +73,7 @@ final class UnwantedInput {
 }
 
 extension Exchange {
-    /// Skips a body that has arrived completely and that nobody needs, so that the connection can go on.
+    /// Skips an unneeded body if it has fully arrived, so that the connection can be kept alive.
     func skipWholeBody() {
         let connection = self.connection
         guard self.machine.request == .receivingBody, var bytes = connection.input.bytes else { return }

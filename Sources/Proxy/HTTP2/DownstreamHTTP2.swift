@@ -3,23 +3,23 @@ import HTTPWire
 import Multiplexing
 import NIOCore
 
-/// A client's HTTP/2 connection: what its streams have in common, and its end.
+/// A client's HTTP/2 connection: the state shared by its streams, and its shutdown.
 ///
-/// Each stream is a ``DownstreamStream`` with a ``ClientConnection`` of its own. Confined to its event loop, which makes the
+/// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop, which makes the
 /// unchecked conformance sound.
 final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUser, @unchecked Sendable {
-    /// Nanoseconds that the client has to read the last frames, as for a last response of HTTP/1.1.
+    /// Nanoseconds the client has to read the final frames, as with an HTTP/1.1 lingering close.
     private static let endingTime: UInt64 = 5_000_000_000
-    /// The same after an error, which ends all streams.
+    /// The linger timeout after a connection error, which ends all streams.
     private static let failedTime: UInt64 = 1_000_000_000
-    /// The most bytes that are thrown away behind the session's end, before the connection is closed at once.
+    /// The number of bytes discarded after the session ends before the connection is closed forcibly.
     private static let discardedMax = 1 << 20
 
     let peer: StreamPeer
     private var machine = DownstreamStateMachine()
-    /// Since when it has had no request, in nanoseconds of the monotonic clock.
+    /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64
-    /// Streams that asked for another protocol.
+    /// The extended CONNECT streams.
     private var tunnels: [DownstreamStream] = []
     private var discardedBytes = 0
     /// Whether the connection ends because of an error.
@@ -45,7 +45,9 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     var listener: LoopListener { self.peer.listener }
     var localPlace: ProxyHeader.Place? { self.bytes?.localPlace }
 
-    /// Serves the connection from now on; `first`: what has come already.
+    /// Takes over the transport.
+    ///
+    /// `first` holds any bytes already received.
     func begin(on bytes: Connection, after first: ByteBuffer?) {
         self.use(bytes)
         self.isReady = true
@@ -65,7 +67,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
     func streamBegan(_ stream: DownstreamStream) {
         if stream.asksForProtocol { self.tunnels.append(stream) }
         self.perform(self.machine.streamBegan())
-        // As with HTTP/1.1 the connection ends; requests that are on their way are still served.
+        // Drain as HTTP/1.1 does; requests in flight are still served.
         if self.peer.isOutdated { self.drain() }
     }
 
@@ -78,7 +80,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
 
     // MARK: Clients that do not read
 
-    /// A stream was reset; it ends only when the client reads on, since the reset waits behind other bytes.
+    /// Starts a read deadline if the stream's RST_STREAM is stuck behind data that the client has not read.
     func streamWasReset() {
         guard self.readingDeadline == nil, self.bytes?.isWritable == false else { return }
         let deadline = ReadingDeadline(self)
@@ -90,7 +92,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
         if let deadline = self.readingDeadline.take() { self.worker.timers.remove(deadline) }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
     private func perform(_ action: DownstreamStateMachine.Action) {
         switch action {
@@ -108,7 +110,7 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
             self.session.sayGoodbye(lastStream: self.session.lastStream)
             self.flushLater()
         case .end:
-            // A last answer may still be on its way to a client that reads slowly.
+            // A slow client may still be reading the last response.
             self.arm(self.listener.settings.idleTimeout)
             self.session.end(.noError)
             self.flushLater()
@@ -124,14 +126,14 @@ final class DownstreamHTTP2: HTTP2Connection, DownstreamParent, StreamSessionUse
 
     /// Closes the connection when all is written and the client has had a chance to read it.
     override func sessionEnded() {
-        // The session itself has found the client's frames at fault, unless it was told to end.
+        // Unless it was asked to end, the session has detected a protocol error or abuse by the client.
         if let abuse = self.session.abuse { self.note(abuse) }
         self.isFault = self.machine.failed() == .end || (self.session.endCode ?? .noError) != .noError
         self.arm(self.isFault ? Self.failedTime : self.listener.settings.idleTimeout)
         self.bytes?.endOutput()
     }
 
-    /// Notes for the log why the client loses its connection.
+    /// Records why the client is being disconnected, for the log.
     func note(_ abuse: ClientAbuse) {
         self.worker.abuses.add(abuse, by: self.peer)
     }

@@ -2,15 +2,14 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// Recognises HTTP/2 by a client's first bytes, and hands the connection over to it.
+/// Detects the HTTP/2 connection preface and hands the connection over to HTTP/2.
 enum HTTP2Beginning {
-    /// What HTTP/2 begins with (RFC 9113 section 3.4); no request does.
+    /// The client connection preface (RFC 9113 section 3.4), which is not a valid HTTP/1 request.
     private static let preface: StaticString = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
-    /// Whether bytes that were refused as a request are the beginning of HTTP/2; when the whole preface is there, HTTP/2 takes
-    /// over.
+    /// Returns whether input rejected as HTTP/1 starts the preface, and switches to HTTP/2 once that is complete.
     ///
-    /// With TLS the protocol was agreed on before.
+    /// This applies to cleartext only; TLS uses ALPN.
     static func isSeen(by client: ClientConnection) -> Bool {
         guard !client.isSecure, client.stream == nil, client.listener.settings.speaksHTTP2, !client.hasServed,
             let bytes = client.input.bytes
@@ -25,13 +24,12 @@ enum HTTP2Beginning {
         return true
     }
 
-    /// Leaves the connection to HTTP/2.
     static func change(_ client: ClientConnection) {
         guard let bytes = client.connection else { return }
         let connection = DownstreamHTTP2(client)
         let first = client.input.bytes.take()
         connection.begin(on: bytes, after: first)
-        // The former ``ClientConnection`` is over.
+        // End the HTTP/1 ``ClientConnection``.
         client.connectionEnded(nil)
     }
 }

@@ -7,17 +7,20 @@ import NIOCore
 /// Base class of ``DownstreamHTTP2`` and ``UpstreamHTTP2``.
 class HTTP2Connection: MultiplexedConnection, ConnectionUser {
     final let session: HTTP2Session
-    /// The socket, or its TLS; nil before it begins and once it is over.
+    /// The socket or TLS transport; nil before it starts and after it closes.
     final private(set) var bytes: Connection?
-    /// Whether frames may go out; before, they wait.
+    /// Whether frames may be sent.
+    ///
+    /// Until then they are queued.
     final var isReady = false
-    /// Bytes of one write at most.
     private final let pieceSize: Int
     /// Whether ``sessionEnded()`` was called.
     private final var isEndTold = false
 
-    /// With TLS one write has what two records hold, since the library keeps room for the largest flush it ever had; without, it
-    /// has an answer of 64 KiB with the heads of its frames.
+    /// Creates a connection with a write size that suits its transport.
+    ///
+    /// A TLS write holds two records, since the TLS library retains a buffer as large as its largest flush. A cleartext
+    /// write holds a 64 KiB response with its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
         self.session = HTTP2Session(configuration, isSecure: isSecure, workspace: worker.frames.workspace)
         self.pieceSize = isSecure ? PieceQueue.sizeMax : 4 * (16_384 + 9) + 1_024
@@ -29,17 +32,17 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
         bytes.user = self
     }
 
-    /// Gives the connection up, so that another object can use it.
+    /// Detaches the transport so that another object can use it.
     final func takeBytes() -> Connection? {
         let bytes = self.bytes.take()
         bytes?.user = nil
         return bytes
     }
 
-    /// The session has ended, by this side or by the other.
+    /// Called when either side ends the session.
     func sessionEnded() {}
 
-    /// Uses what the other side sent.
+    /// Processes bytes from the peer.
     final func use(_ data: ByteBuffer) {
         let now = self.worker.now
         data.withUnsafeReadableBytes { self.session.receive($0, now: now) }
@@ -51,7 +54,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
     final override var hasOutput: Bool { self.session.hasOutput }
 
     final override func flushSession() {
-        // What is written now goes out with the rest.
+        // Frames written now are included in this flush.
         self.isFlushDue = true
         self.turnBegins()
         self.isFlushDue = false
@@ -70,7 +73,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
         self.sessionEnded()
     }
 
-    /// Called after frames have come, before the streams are told: for what concerns the whole connection.
+    /// Called after frames arrive and before streams are notified, for connection-level handling.
     func framesArrived() {}
 
     /// Called at the end of an event loop's iteration, before the session is asked for its output.
@@ -87,25 +90,27 @@ class HTTP2Connection: MultiplexedConnection, ConnectionUser {
     func inputEnded() {}
     func outputEnded() {}
 
-    /// Always reads on, since WINDOW_UPDATE frames have to be read too; back-pressure works by the windows of streams.
+    /// Always keeps reading, to receive WINDOW_UPDATE frames.
+    ///
+    /// Stream flow control provides the back-pressure.
     final func readEnded() { self.bytes?.read() }
 
     func becameWritable() { self.flushLater() }
 
-    /// The connection is over, and with it all streams.
+    /// Ends all streams when the transport closes.
     func connectionEnded(_ error: (any Error)?) {
         self.session.connectionEnded()
         self.bytes = nil
     }
 }
 
-/// What the HTTP/2 connections of one event loop share.
+/// Scratch memory shared by the HTTP/2 connections of one event loop.
 final class FrameMemory {
     let workspace = SectionWorkspace(randomWord: { .random(in: .min ... .max) })
     /// Nil while it is in use.
     private var piece: ByteBuffer?
 
-    /// An empty buffer with room for so many bytes; the same one again when all of it was sent.
+    /// Returns an empty buffer of at least `size` bytes, reusing the previous one if it was fully sent.
     func takePiece(_ size: Int) -> ByteBuffer {
         guard var piece = self.piece.take() else { return ByteBufferAllocator().buffer(capacity: size) }
         piece.clear(minimumCapacity: size)

@@ -3,9 +3,7 @@ import Certificates
 import EventLoops
 import NIOCore
 
-/// The HTTP/2 connections of one event loop to a pool's backends, called a lane.
-///
-/// Many exchanges share each connection; in other pools a connection serves one exchange at a time.
+/// One event loop's multiplexed HTTP/2 connections to a pool's backends.
 ///
 /// Confined to its event loop.
 final class HTTP2Lane {
@@ -13,9 +11,9 @@ final class HTTP2Lane {
 
     init(pool: LoopPool) { self.pool = pool }
 
-    /// Opens a stream to a backend for an owner, over the first connection with room for it or over a new one.
+    /// Opens a stream on the first connection with capacity, or on a new connection.
     ///
-    /// - Returns: False when the backend's address is not known.
+    /// - Returns: False if the backend's address is unknown.
     func open(backend: LoopBackend, for owner: any StreamOwner) -> Bool {
         if let connection = backend.connections.first(where: { $0.hasRoom && $0.host == owner.host }) {
             connection.open(for: owner)
@@ -31,7 +29,9 @@ final class HTTP2Lane {
         return true
     }
 
-    /// Connects to one address of a backend, for the owners that wait; false when its TLS cannot begin.
+    /// Connects to one backend address for the waiting owners.
+    ///
+    /// Returns false if TLS setup fails.
     func connect(_ round: AddressRound, backend: LoopBackend, for waiting: [any StreamOwner]) -> Bool {
         var tls: SecuredConnection?
         if let secured = self.pool.shared.tls {
@@ -43,7 +43,7 @@ final class HTTP2Lane {
         return true
     }
 
-    /// Takes over a connection that has turned out to speak HTTP/2, and gives its owner a stream there.
+    /// Adopts a connection that negotiated HTTP/2, and opens a stream on it for its owner.
     func adopt(_ bytes: Connection, backend: LoopBackend, for owner: any StreamOwner) {
         backend.speaksText = false
         let connection = self.add(backend: backend, tls: nil, for: [owner])
@@ -64,7 +64,7 @@ final class HTTP2Lane {
         return connection
     }
 
-    /// A connection for one host waits for exchanges: the one that has done so for longest ends where more wait than may be kept.
+    /// Marks a per-host connection idle, and closes the oldest idle one beyond the `keepalive` limit.
     func becameIdle(_ connection: UpstreamHTTP2) {
         let backend = connection.backend
         self.remove(connection)
@@ -73,12 +73,12 @@ final class HTTP2Lane {
         if idle.count > max(1, self.pool.settings.keepalive) { idle[0].leave() }
     }
 
-    /// Forgets a connection that takes no more exchanges.
+    /// Removes a connection that accepts no more streams.
     func remove(_ connection: UpstreamHTTP2) {
         connection.backend.connections.removeAll { $0 === connection }
     }
 
-    /// Lets the connections to a backend end with the exchanges that they have.
+    /// Closes a backend's connections once their current streams finish.
     func drop(_ backend: LoopBackend) {
         let connections = backend.connections
         backend.connections = []

@@ -2,19 +2,19 @@ import Backends
 import EventLoops
 import Multiplexing
 
-/// Exchanges with backends that speak HTTP/2, or may.
+/// Exchanges with backends that use or may negotiate HTTP/2.
 extension LoopPool {
-    /// The lane to a backend; nil where each exchange has a connection of its own.
+    /// Returns the HTTP/2 connection pool, or nil if the backend uses HTTP/1.1.
     func lane(to backend: LoopBackend) -> HTTP2Lane? { backend.speaksText ? nil : self.http2 }
 
-    /// The lane by which an exchange gets to a backend; nil where it has a connection of its own.
+    /// Returns the HTTP/2 connection pool, or nil if this exchange must use HTTP/1.1.
     func lane(to backend: LoopBackend, for exchange: Exchange) -> HTTP2Lane? {
         backend.lacksTunnels && Tunnel.isAskedFor(by: exchange) ? nil : self.lane(to: backend)
     }
 
-    /// Opens a stream for an exchange, which is told of it as of a new connection.
+    /// Opens a stream, which the exchange sees as a new connection.
     ///
-    /// - Returns: False when the backend's address is not known.
+    /// - Returns: False if the backend's address is unknown.
     func openStream(_ lane: HTTP2Lane, backend: LoopBackend, for exchange: Exchange) -> Bool {
         let upstream = UpstreamHandler(pool: self, backend: backend, host: self.requestedHost(of: exchange.requestHead))
         upstream.exchange = exchange
@@ -22,7 +22,7 @@ extension LoopPool {
         return lane.open(backend: backend, for: upstream)
     }
 
-    /// The backend negotiated HTTP/1.1 on a connection that another exchange got: so this one needs a connection of its own.
+    /// Opens a dedicated connection after the shared one negotiated HTTP/1.1 and went to another exchange.
     func connectAgain(_ upstream: UpstreamHandler) {
         guard let exchange = upstream.exchange else { return }
         upstream.exchange = nil
@@ -37,7 +37,7 @@ extension UpstreamHandler: StreamOwner {
     func streamOpened(_ connection: Connection, isReused: Bool) {
         let stream = (connection as? FramedConnection)?.stream
         self.isStream = stream != nil
-        // Clients of HTTP/1.1 mark no fields.
+        // HTTP/1.1 clients have no never-indexed headers.
         let names = self.exchange?.connection.stream?.stream.secretNames ?? []
         if !names.isEmpty { stream?.secretNames = names }
         self.isReused = isReused
@@ -46,7 +46,7 @@ extension UpstreamHandler: StreamOwner {
         self.pool.connectEnded(self, .success(()))
     }
 
-    /// The client is to keep these fields of the answer out of compression tables, as the backend does.
+    /// Keeps the backend's never-indexed response headers out of the client's compression tables too.
     func secretsArrived(_ names: [[UInt8]]) { self.exchange?.connection.stream?.stream.secretNames = names }
 
     func streamFailed(_ error: any Error) {

@@ -1,10 +1,10 @@
 import EventLoops
 import Multiplexing
 
-/// The time that a client of HTTP/2 has to read on when the end of one of its streams waits for that.
+/// Closes an HTTP/2 connection whose client stops reading while a stream reset is queued.
 ///
-/// The frame that resets a stream waits behind bytes that the client does not read, and the stream's own deadline is over by
-/// then. Without this one the connection would stay for ever.
+/// The RST_STREAM waits behind unread data, and the stream's deadline has already expired, so the connection would
+/// otherwise stay open forever.
 ///
 /// Confined to its event loop.
 final class ReadingDeadline: TimedObject {

@@ -1,13 +1,12 @@
-/// Decides when a backend that sends nothing gets a PING, and when it gets no more exchanges.
+/// Decides when to PING a silent HTTP/2 backend and when to stop sending it new requests.
 ///
-/// The connection is checked at intervals while exchanges are under way. A backend that gets too many PINGs may end the
-/// connection: those of gRPC allow two while they have nothing to send, and then one in five minutes.
+/// The connection is checked periodically while it has streams. PINGs are rationed because gRPC servers allow only two
+/// while they have nothing to send, then one every five minutes, and otherwise close the connection.
 struct SilenceWatch {
     enum Action: Equatable {
         case none
-        /// Send a PING.
         case ask
-        /// Give it no more exchanges until it sends something.
+        /// Open no new streams until the backend sends something.
         case giveUp
     }
 
@@ -18,17 +17,18 @@ struct SilenceWatch {
 
     /// Checks since the backend last sent anything.
     private var looks = 0
-    /// PINGs since the backend last sent anything but answers to them.
+    /// The PINGs sent since the backend last sent anything other than a PING ACK.
     private var questions = 0
     private var askedAt: UInt64 = 0
 
-    /// The backend has sent something; `isAnswer`: whether it was nothing but the answer to a PING.
     mutating func heard(isAnswer: Bool) {
         self.looks = 0
         if !isAnswer { self.questions = 0 }
     }
 
-    /// Checks the connection; `isAwaited`: whether it has something that the backend is to act on.
+    /// Runs a periodic check.
+    ///
+    /// `expectsData` is true if the backend has something to respond to.
     mutating func look(isAwaited: Bool, now: UInt64) -> Action {
         guard isAwaited else {
             self.looks = 0

@@ -1,17 +1,17 @@
 import EventLoops
 
-/// An object that needs a stream to a backend of a pool that speaks HTTP/2, or may.
+/// An object that requests a stream from an HTTP/2 connection pool.
 protocol StreamOwner: AnyObject {
-    /// The only host that its connection may be for; nil where all hosts share connections.
+    /// The host that the connection must be dedicated to, or nil if hosts share connections.
     var host: String? { get }
 
-    /// The stream is open; as a connection it has no user yet.
+    /// Called with the new stream, which has no delegate yet.
     ///
     /// - Parameters:
-    ///   - connection: A stream, or all of a connection to a backend that has agreed on HTTP/1.1.
-    ///   - isReused: Whether the connection has served others before.
+    ///   - connection: A stream, or a whole connection if the backend negotiated HTTP/1.1.
+    ///   - isReused: Whether the underlying connection has been used before.
     func streamOpened(_ connection: Connection, isReused: Bool)
 
-    /// No stream could be opened.
+    /// Called if no stream could be opened.
     func streamFailed(_ error: any Error)
 }

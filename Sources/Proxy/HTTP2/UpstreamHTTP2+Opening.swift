@@ -3,10 +3,11 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// Opening a connection: the backend's addresses one after the other, the handshake with the one that accepts, and the protocol
-/// that is negotiated there.
+/// Connection setup: trying each backend address, the TLS handshake and ALPN.
 extension UpstreamHTTP2 {
-    /// Connects to one address; exchanges may have asked for streams before.
+    /// Connects to one address.
+    ///
+    /// Stream requests may already be queued.
     func connect(_ round: AddressRound) {
         let now = self.worker.now
         self.opening = UpstreamHandler.Opening(round: round, began: now)
@@ -14,7 +15,9 @@ extension UpstreamHTTP2 {
         self.use(self.worker.connector.connect(to: round.address, by: self.tls, for: self.worker))
     }
 
-    /// An address has accepted the connection; with TLS the handshake has the rest of the time.
+    /// Handles the TCP connect.
+    ///
+    /// A TLS handshake gets the rest of the connect timeout.
     func accepted() {
         self.bytes?.read()
         guard let end = self.opening?.round.end, self.tls != nil else {
@@ -26,7 +29,7 @@ extension UpstreamHTTP2 {
         self.worker.timers.set(self, now: now, after: end > now ? end - now : 1)
     }
 
-    /// The address could not be connected to: exchanges wait for a connection to the backend's next one, if there is one.
+    /// Moves the waiting exchanges to the backend's next address, or fails them if there is none.
     func connectFailed(_ round: AddressRound) {
         switch round.failed(self.fault ?? ChannelError.eof, now: self.worker.now) {
         case .next(let rest):
@@ -40,14 +43,14 @@ extension UpstreamHTTP2 {
         }
     }
 
-    /// The address has accepted too late, or its handshake takes too long.
+    /// Closes the connection when the TCP connect or the TLS handshake times out.
     func openingIsLate(now: UInt64) {
         guard let opening = self.opening else { return }
         self.fault = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- opening.began)))
         self.bytes?.close(isOrderly: false)
     }
 
-    /// The handshake is done.
+    /// Handles the ALPN result.
     func agreed(on name: String?) {
         self.tls?.isEstablished = true
         if name == "h2" {
@@ -59,8 +62,9 @@ extension UpstreamHTTP2 {
         }
     }
 
-    /// The backend speaks HTTP/1.1: the first owner that waits gets the whole connection, and all others get their own from now
-    /// on.
+    /// Gives the whole connection to the first waiting owner.
+    ///
+    /// The others open their own HTTP/1.1 connections.
     private func handOver() {
         guard let bytes = self.takeBytes() else { return }
         self.opening = nil

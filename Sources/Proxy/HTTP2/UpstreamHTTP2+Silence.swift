@@ -3,12 +3,12 @@ import Glibc
 import Multiplexing
 import NIOCore
 
-/// Backends that send nothing while exchanges are under way.
+/// Detection of unresponsive backends.
 extension UpstreamHTTP2 {
-    /// Checks whether the backend is still there, and schedules the next check.
+    /// Checks that the backend is alive, and schedules the next check.
     ///
-    /// A backend that pauses keeps its exchanges as long as their timeouts allow, but gets no more of them. If its host does not
-    /// even acknowledge what it is sent, it is gone: the connection and its exchanges fail.
+    /// A stalled backend keeps its exchanges until they time out, but gets no new ones. If its host does not even
+    /// acknowledge TCP data, the connection and its exchanges fail.
     func lookAtSilence(now: UInt64) {
         self.worker.timers.set(self, now: now, after: SilenceWatch.time)
         let isAwaited = self.isAnswerAwaited || self.bytes.map { $0.untakenBytes > 0 } == true
@@ -27,7 +27,7 @@ extension UpstreamHTTP2 {
         }
     }
 
-    /// The backend has sent something.
+    /// Records activity from the backend, and returns the connection to the pool if it was unresponsive.
     func heard() {
         self.silence.heard(isAnswer: self.session.pongs != self.pongs)
         self.pongs = self.session.pongs

@@ -1,11 +1,17 @@
-/// What an HTTP/2 connection to a backend may be used for.
+/// Tracks the lifecycle and stream capacity of an HTTP/2 backend connection.
 struct UpstreamHTTP2StateMachine {
     enum State: Equatable {
-        /// It is being established; exchanges wait for it. Can transition to ``open``, ``leaving`` and ``closed``.
+        /// Connecting, with exchanges waiting.
+        ///
+        /// Can transition to ``open``, ``draining`` and ``closed``.
         case connecting
-        /// It takes exchanges. Can transition to ``leaving`` and ``closed``.
+        /// Accepting new streams.
+        ///
+        /// Can transition to ``draining`` and ``closed``.
         case open
-        /// It finishes those that it has. Can transition to ``closed``.
+        /// Finishing existing streams.
+        ///
+        /// Can transition to ``closed``.
         case leaving
         case closed
     }
@@ -13,7 +19,7 @@ struct UpstreamHTTP2StateMachine {
     /// What to do when a stream has ended.
     enum Action: Equatable {
         case none
-        /// Keep the connection for the next exchange, as long as an idle one may be kept.
+        /// Keep the idle connection until the keep-alive timeout.
         case keep
         case close
     }
@@ -21,20 +27,20 @@ struct UpstreamHTTP2StateMachine {
     private(set) var state = State.connecting
     /// Exchanges that have a stream or wait for one.
     private(set) var streams = 0
-    /// Whether any has had one before.
+    /// Whether any stream has finished on this connection.
     private(set) var isUsed = false
     private let most: Int
     private var limit: Int
-    /// Streams that may still begin: there are numbers for 2^30 of them (RFC 9113 section 5.1.1).
+    /// The remaining stream IDs, of which there are at most 2^30 (RFC 9113 section 5.1.1).
     private var streamsLeft: Int
 
-    /// Streams that the library lets begin before the backend has announced its limit; more would wait in the library.
+    /// The HTTP/2 library's stream limit before the backend's SETTINGS arrive; it would queue any more.
     private static let assumedLimit = 100
 
-    /// - Parameters:
-    ///   - most: Streams at a time, whatever the backend allows.
-    ///   - lastLimit: What the backend allowed when it last said so, on whatever connection; nil when it never did.
-    ///   - streamsLeft: Streams in all.
+    /// Creates the state of a new connection.
+    ///
+    /// `maxStreams` is the configured concurrency limit, `lastLimit` the backend's last advertised limit on any
+    /// connection, and `streamsLeft` the lifetime total.
     init(most: Int, lastLimit: Int? = nil, streamsLeft: Int = 1 << 29) {
         self.most = most
         self.limit = min(most, lastLimit ?? Self.assumedLimit, Self.assumedLimit)
@@ -46,7 +52,6 @@ struct UpstreamHTTP2StateMachine {
         (self.state == .connecting || self.state == .open) && self.streams < self.limit && self.streamsLeft > 0
     }
 
-    /// An exchange gets a stream.
     mutating func streamBegan() {
         self.streams += 1
         self.streamsLeft -= 1
@@ -54,10 +59,12 @@ struct UpstreamHTTP2StateMachine {
 
     mutating func opened() { if self.state == .connecting { self.state = .open } }
 
-    /// The backend says how many streams it takes at a time.
+    /// Applies the backend's SETTINGS_MAX_CONCURRENT_STREAMS.
     mutating func limited(to count: Int) { self.limit = min(self.most, count) }
 
-    /// A stream is over; with `keepsIdle` the connection may wait for another.
+    /// Ends a stream.
+    ///
+    /// `keepsIdle` allows the connection to stay open without streams.
     mutating func streamEnded(keepsIdle: Bool) -> Action {
         self.streams -= 1
         self.isUsed = true
@@ -66,7 +73,7 @@ struct UpstreamHTTP2StateMachine {
         return self.leave()
     }
 
-    /// No exchange is to come any more.
+    /// Stops accepting new streams.
     mutating func leave() -> Action {
         guard self.state != .closed else { return .none }
         self.state = self.streams == 0 ? .closed : .leaving

@@ -5,34 +5,32 @@ import HTTPWire
 import Multiplexing
 import NIOCore
 
-/// An HTTP/2 connection to a backend, which serves many exchanges at a time: each has an ``UpstreamStream``.
+/// A multiplexed HTTP/2 connection to a backend, with one ``UpstreamStream`` per exchange.
 ///
-/// `+Opening` establishes the connection, `+Silence` handles backends that send nothing. Confined to its event loop, which makes
-/// the unchecked conformance sound.
+/// Confined to its event loop, which makes the unchecked conformance sound.
 final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
-    /// What a backend may do.
+    /// The HTTP/2 settings and limits for backends.
     static let configuration = HTTP2Configuration(asking: AnswerReader.limits)
 
-    /// Owns the lane.
+    /// Keeps the unowned connection pool alive.
     let pool: LoopPool
     unowned(unsafe) let lane: HTTP2Lane
     let backend: LoopBackend
-    /// Nil for a backend that speaks without TLS.
+    /// Nil for cleartext HTTP/2.
     let tls: SecuredConnection?
-    /// The only host that it serves; nil where it serves all.
+    /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
     private var machine: UpstreamHTTP2StateMachine
     private var waiting: [any StreamOwner] = []
     /// The state of connecting; nil once the connection is established.
     var opening: UpstreamHandler.Opening?
     private var streamLimit: Int?
-    /// Notes how long the backend has sent nothing.
     var silence = SilenceWatch()
-    /// How many PINGs had been answered when the backend last sent something.
+    /// The session's PING ACK count when the backend last sent data.
     var pongs = 0
     /// Whether the backend has sent nothing since the last exchange began.
     var isAnswerAwaited = false
-    /// Whether the backend gets no more exchanges since it sends nothing.
+    /// Whether the connection was taken out of the pool because the backend is silent.
     var isSilent = false
     var fault: (any Error)?
 
@@ -49,9 +47,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         super.init(Self.configuration, worker: pool.worker, isSecure: pool.shared.tls != nil)
     }
 
-    /// The connection is established, and speaks HTTP/2.
+    /// Marks the HTTP/2 connection as established.
     func opened() {
-        // A connection that was told to take no more exchanges still serves those that it had then.
+        // A draining connection still serves the exchanges that were already waiting.
         guard self.machine.state == .connecting || !self.waiting.isEmpty, self.bytes != nil else { return }
         self.opening = nil
         self.machine.opened()
@@ -67,15 +65,17 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
     /// Whether another exchange may have a stream now.
     var hasRoom: Bool { self.machine.hasRoom && self.bytes?.isWritable != false }
 
-    /// Whether it waits for an exchange.
+    /// Whether the connection is open and has no streams.
     var isIdle: Bool { self.machine.state == .open && self.machine.streams == 0 }
 
-    /// Whether further exchanges may begin, as far as there is room for them.
+    /// Whether new streams may start, subject to capacity.
     var takesStreams: Bool { self.machine.state == .open }
 
     var isOver: Bool { self.machine.state == .closed }
 
-    /// Gives an owner a stream as soon as there is one, and not before this has returned.
+    /// Queues a stream request.
+    ///
+    /// The owner is never called back before this returns.
     func open(for owner: any StreamOwner) {
         self.machine.streamBegan()
         self.waiting.append(owner)
@@ -85,19 +85,19 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.flushLater()
     }
 
-    /// Removes and returns the owners that wait; the caller has to tell them.
+    /// Removes and returns the waiting owners, which the caller must notify.
     func takeWaiting() -> [any StreamOwner] {
         let waiting = self.waiting
         self.waiting = []
         return waiting
     }
 
-    /// Gives the owners that wait their streams.
+    /// Opens streams for the waiting owners.
     override func turnBegins() {
         while self.isReady, !self.waiting.isEmpty {
             for owner in self.takeWaiting() {
                 guard !self.isOver else {
-                    // The connection was there, and ended before the backend had seen anything of the exchange.
+                    // The connection closed before the backend saw this request, so it is safe to retry.
                     owner.streamFailed(StreamFailure.refused)
                     continue
                 }
@@ -112,9 +112,9 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         if self.host != nil, self.isIdle { self.lane.becameIdle(self) }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Takes no more exchanges, and ends with those that it has.
+    /// Stops accepting streams, and closes once the current ones finish.
     func leave() { self.perform(self.machine.leave()) }
 
     private func perform(_ action: UpstreamHTTP2StateMachine.Action) {
@@ -130,7 +130,7 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         self.bytes?.close()
     }
 
-    /// The deadline for opening the connection, the next check of a busy one, or the age limit of an idle one.
+    /// Handles the connect timeout, the liveness check or the idle timeout, depending on the state.
     override func deadlineReached(now: UInt64) {
         if self.opening != nil {
             self.openingIsLate(now: now)
@@ -141,20 +141,20 @@ final class UpstreamHTTP2: HTTP2Connection, @unchecked Sendable {
         }
     }
 
-    /// The connection broke, or did not come about.
+    /// Closes the connection with an error.
     func fail(_ error: any Error) {
         self.fault = self.fault ?? error
         self.ended()
         self.close()
     }
 
-    /// What the backend sends is no HTTP/2, or it has ended the session.
+    /// Fails the connection after a protocol error or when the backend ends the session.
     override func sessionEnded() { if !self.isOver { self.fail(ForeignFrames()) } }
 
-    /// The backend does not speak HTTP/2, or not as it should.
+    /// The backend does not speak valid HTTP/2.
     private struct ForeignFrames: Error {}
 
-    /// The connection takes no more exchanges; owners that wait for a stream are told why.
+    /// Removes the connection from the pool and fails the owners waiting for a stream.
     func ended() {
         self.machine.closed()
         self.lane.remove(self)

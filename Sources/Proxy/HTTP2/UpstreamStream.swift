@@ -6,7 +6,7 @@ import NIOCore
 
 /// One stream of an HTTP/2 connection to a backend, which serves one exchange.
 final class UpstreamStream: FramedConnection, @unchecked Sendable {
-    /// How long a backend may take to end the stream when all of its answer is there.
+    /// How long to wait for END_STREAM after a complete response.
     private static let endTime = TimeAmount.seconds(5)
 
     private let connection: UpstreamHTTP2
@@ -23,7 +23,7 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
         if !self.stream.secretNames.isEmpty {
             (self.user as? UpstreamHandler)?.secretsArrived(self.stream.secretNames)
         }
-        // What came before the fault still belongs to the answer.
+        // Deliver the response data received before the error.
         super.streamChanged(news.subtracting(.closed))
         if news.contains(.fault), let fault = self.stream.fault {
             self.fail(.malformed(AnswerFault(fault.rule.rule, field: fault.field)))
@@ -32,7 +32,7 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
     }
 
     private func fail(_ failure: StreamFailure) {
-        // The first failure tells why.
+        // Keep the first failure, which is the cause.
         self.failure = self.failure ?? failure
         self.leave()
     }
@@ -43,8 +43,8 @@ final class UpstreamStream: FramedConnection, @unchecked Sendable {
     override func messageIsBroken() { self.fail(.reset) }
 
     override func leave() {
-        // All of the answer is there, though the stream's end may come in a frame of its own: so the stream ends by itself. A
-        // reset would only count against this node.
+        // The response is complete, but END_STREAM may follow in a separate frame. Wait for it, since a reset would
+        // count against the backend's reset limit.
         guard self.stream.isSent, self.stream.isMessageWhole, !self.stream.isMessageComplete, self.isOpen else {
             super.leave()
             return

@@ -1,22 +1,24 @@
 import EventLoops
 import NIOCore
 
-/// How a client's packets come, so that answers go back the same way.
+/// The path on which a client's QUIC packets arrive and on which replies are sent.
 struct ClientWay {
     /// The host that receives the packets, and forwards them.
     struct Relay {
-        /// Its port of HTTP/3.
+        /// The relay's HTTP/3 address and port.
         let address: SocketAddress
         let slot: Int
     }
 
-    /// As the host that receives them sees it.
+    /// The addresses as seen by the receiving host.
     let path: DatagramPath
-    /// Nil where this host receives them itself.
+    /// Nil if this host receives the packets directly.
     var relay: Relay?
 }
 
-/// The ways of the addresses that a client has used last: while it moves, QUIC sends packets to the old one and the new one.
+/// A client's most recent paths.
+///
+/// During connection migration, QUIC sends to both the old and the new address.
 struct ClientWays {
     private static let countMax = 4
 
@@ -25,7 +27,9 @@ struct ClientWays {
 
     init(_ first: ClientWay) { self.ways = [first] }
 
-    /// A packet has come; `present`: The address that the connection uses, which forged packets must not push out.
+    /// Records a packet's path.
+    ///
+    /// `current` is the connection's active address, which spoofed packets must not evict.
     mutating func note(_ way: ClientWay, present: @autoclosure () -> SocketName) {
         if let index = self.ways.firstIndex(where: { $0.path.client == way.path.client }) {
             self.ways[index] = way
@@ -35,6 +39,6 @@ struct ClientWays {
         self.ways.append(way)
     }
 
-    /// Nil for an address that was pushed out.
+    /// Returns the path for an address, or nil if it was evicted.
     func way(to client: SocketName) -> ClientWay? { self.ways.first { $0.path.client == client } }
 }

@@ -4,28 +4,28 @@ import EventLoops
 import HTTPWire
 import Multiplexing
 
-/// A client's HTTP/3 connection: joins an ``HTTP3Session`` to its endpoint and to the clock, and ends it in order.
+/// A client's HTTP/3 connection: connects an ``HTTP3Session`` to its endpoint and timers, and handles shutdown.
 ///
-/// Each stream is a ``DownstreamStream`` with a ``ClientConnection`` of its own. Confined to its event loop.
+/// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop.
 final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSessionUser {
-    /// Keeps the address of the handshake: a later one is not proven when the first request from there arrives.
+    /// Keeps the handshake address, because a migrated address is not yet validated when its first request arrives.
     let peer: StreamPeer
     let localPlace: ProxyHeader.Place?
     private let endpoint: QUICEndpoint
     private let configuration: HTTP3Configuration
     private lazy var session = HTTP3Session(self.configuration, host: self, workspace: self.worker.frames.workspace)
     private let security = QUICSecurity()
-    /// The ID that the client made up for its first packets.
+    /// The connection ID that the client chose for its Initial packets.
     private let firstID: ConnectionID
     private var ways: ClientWays
     private var machine = DownstreamStateMachine()
-    /// Since when it has had no request, in nanoseconds of the monotonic clock.
+    /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64 = 0
     /// The task that wakes the session, and its time.
     private var alarm: (number: UInt64, time: UInt64)?
-    /// The limit that counts it, once its handshake is done.
+    /// The connection limit that counts this connection after its handshake.
     private var slots: ConnectionSlots?
-    /// Why this end has ended the handshake.
+    /// Why Apus aborted the handshake, if it did.
     private var failure: HandshakeFailure?
     private var isOver = false
 
@@ -53,7 +53,9 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     // MARK: The handshake
 
-    /// Begins with the client's first packet; false when the connection is over, since the client has to prove its address first.
+    /// Processes the client's first packet.
+    ///
+    /// Returns false if the client must first validate its address with a Retry.
     func open(
         _ opening: QUICOpening,
         _ packet: QUICPacket,
@@ -73,7 +75,6 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         return false
     }
 
-    /// Gives a handshake up.
     func endHandshake(_ failure: HandshakeFailure) {
         self.failure = failure
         self.closeNow()
@@ -107,7 +108,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     override func flushSession() {
         guard !self.isOver else { return }
-        // What is written now goes out with the rest.
+        // Frames written now are included in this flush.
         self.isFlushDue = true
         if self.session.state == .open { self.session.settle() }
         self.isFlushDue = false
@@ -119,7 +120,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
 
     override func becameReady(_ events: SocketEvents, now: UInt64) { self.flushLater() }
 
-    /// An alarm that comes too early costs less than moving it for each packet.
+    /// Only moves the timer earlier, since a spurious wakeup is cheaper than rescheduling for each packet.
     private func setAlarm() {
         let time = self.session.nextTime
         guard !self.isOver, time < self.alarm?.time ?? .max else { return }
@@ -149,10 +150,10 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         if self.machine.streams == 0 { self.session.keepAlive(false) }
     }
 
-    /// A reset waits behind nothing.
+    /// Does nothing, since QUIC resets are not blocked by other streams' data.
     func streamWasReset() {}
 
-    // MARK: The end
+    // MARK: Closing
 
     func drain() { if self.slots != nil { self.perform(self.machine.drain()) } }
 
@@ -181,7 +182,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         case .refuse:
             self.session.refusesStreams = true
             self.session.sayGoodbye(isFinal: true)
-        // A stream ends when its answer is acknowledged, so nothing is on its way.
+        // Streams end only once their responses are acknowledged, so no data is in flight.
         case .end, .close: self.session.end(.noError)
         }
         self.flushLater()
@@ -192,7 +193,9 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         if !self.isOver { self.worker.timers.set(self, now: self.worker.now, after: nanoseconds) }
     }
 
-    /// Forgets the connection at once: a client that has missed its last packet gets a stateless reset for its next one.
+    /// Discards the connection immediately.
+    ///
+    /// A client that missed the final packet gets a stateless reset.
     private func end() {
         guard !self.isOver else { return }
         self.isOver = true
@@ -216,7 +219,7 @@ final class DownstreamHTTP3: MultiplexedConnection, DownstreamParent, StreamSess
         self.endpoint.closeIfOver()
     }
 
-    /// Why the handshake came to nothing; nil where the client is asked to begin it again.
+    /// Why the handshake failed, or nil if the client was sent a Retry.
     private var handshakeFailure: HandshakeFailure? {
         switch self.session.state {
         case .needsRetry: nil

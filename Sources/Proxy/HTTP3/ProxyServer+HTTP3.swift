@@ -8,7 +8,7 @@ import NIOCore
 
 /// The UDP side of listeners with HTTP/3.
 extension ProxyServer {
-    /// The sockets of HTTP/3 that belong to a listener's first TCP socket: the same address, or systemd's of the same name.
+    /// Returns a listener's HTTP/3 sockets: bound to its first TCP address, or inherited from systemd by name.
     ///
     /// Throws ``ListeningSocket/Failure``.
     func bindQUIC(for listener: Listener, at address: SocketAddress, isInherited: Bool) throws -> [QUICSockets] {
@@ -19,7 +19,7 @@ extension ProxyServer {
             throw ListeningSocket.Failure(
                 address: "socket \(listener.socket ?? "")",
                 call:
-                    "http3 needs datagram sockets of this name, as apus-http3.socket has them, and systemd passed none",
+                    "http3 needs datagram sockets of this name, but systemd passed none; see apus-http3.socket",
                 errno: ENOENT
             )
         } catch var failure as ListeningSocket.Failure {
@@ -47,9 +47,9 @@ extension ProxyServer {
         return acceptors
     }
 
-    /// After a reload: begins and ends HTTP/3 on the listeners that have stayed open.
+    /// Starts or stops HTTP/3 on the listeners that survived a reload.
     ///
-    /// `bound`: The sockets of those that get it, by their names.
+    /// `bound` holds the new sockets by listener name.
     func changeQUIC(adding bound: [String: [QUICSockets]]) async {
         var bound = bound
         for (index, open) in self.state.withLockedValue({ $0.listeners }).enumerated() {

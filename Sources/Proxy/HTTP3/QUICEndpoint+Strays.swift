@@ -4,22 +4,22 @@ import Glibc
 import Multiplexing
 import NIOCore
 
-/// Packets of connections that are not here: they go to the host that has them, or their clients are told that they are gone.
+/// Packets for unknown connections: forwarded to the owning host, or answered with a stateless reset.
 extension QUICEndpoint {
-    /// Bytes of the longest packet that is forwarded: what Ethernet carries.
+    /// The Ethernet MTU.
     private static let forwardedMax = 1_500
 
     func takeStray(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
         guard let kind = id.kind, let keys = self.shared.keys else { return self.count(.dropped) }
         guard kind == .client else {
-            // What a client sends is never unwrapped, so that no packet goes round between hosts.
+            // Never unwrap a packet that was itself relayed, so that packets cannot loop between hosts.
             guard way.relay == nil, let relayed = RelayedPacket(packet.datagram, keys: keys) else {
                 return self.count(.dropped)
             }
             return self.unwrap(relayed, kind, from: way.path.client, now: now)
         }
-        // All nodes can make the token of a reset. If one did so for a living connection, anybody could end it by sending one of its
-        // packets to that node (RFC 9000 section 21.11).
+        // Every node can compute a stateless reset token. If one did so for a live connection, an attacker could kill
+        // that connection by replaying one of its packets to the node (RFC 9000 section 21.11).
         for key in keys.all {
             let home = key.home(of: id)
             switch home == self.home ? nil : self.shared.whereabouts(of: home.owner) {
@@ -37,7 +37,7 @@ extension QUICEndpoint {
         self.count(.dropped)
     }
 
-    /// Sends a client's packet, or one for a client, to another host.
+    /// Sends a packet from or for a client to another host.
     func pass(
         _ packet: UnsafeRawBufferPointer,
         as kind: ConnectionID.Kind,
@@ -57,7 +57,7 @@ extension QUICEndpoint {
         }
     }
 
-    /// Uses what another host has sent.
+    /// Handles a packet relayed by another host.
     private func unwrap(_ relayed: RelayedPacket, _ kind: ConnectionID.Kind, from host: SocketName, now: UInt64) {
         let path = relayed.addresses.withUnsafeBytes { $0.loadUnaligned(as: DatagramPath.self) }
         guard kind == .forwarded else {
@@ -74,22 +74,22 @@ extension QUICEndpoint {
     }
 }
 
-/// The sockets by which an endpoint sends packets to other hosts.
+/// The sockets on which an endpoint relays packets to other hosts.
 ///
-/// Its own socket forbids fragments, as QUIC demands, but a client's full packet with what is added may need them.
+/// The endpoint's socket forbids IP fragmentation, as QUIC requires, but an encapsulated full-size packet may need it.
 struct QUICRelay {
     private let source: SocketAddress
-    /// By the family of addresses; opened when they are needed.
+    /// One socket per address family, opened on demand.
     private var sockets: [NIOBSDSocket.ProtocolFamily: CInt] = [:]
 
-    /// `address`: That of the endpoint, at which other hosts have to find it again.
+    /// `address` is the endpoint's address, to which other hosts send their replies.
     init(from address: SocketAddress) {
         var source = address
         source.port = 0
         self.source = source
     }
 
-    /// Returns whether the kernel took it.
+    /// Sends a datagram, and returns whether the kernel accepted it.
     mutating func send(_ datagram: [UInt8], to host: SocketAddress) -> Bool {
         guard let socket = self.sockets[host.protocol] ?? DatagramSocket.sender(to: host, from: self.source) else {
             return false
@@ -105,24 +105,24 @@ struct QUICRelay {
     }
 }
 
-/// What became of a QUIC packet.
+/// How a QUIC packet was handled, for metrics.
 enum QUICOutcome: Int, CaseIterable {
-    /// A connection took it from its client.
+    /// Delivered to a connection directly from its client.
     case received
-    /// A connection took it by way of another host.
+    /// Delivered to a connection through another host.
     case relayed
-    /// It went to the host that has its connection.
+    /// Forwarded to the host that owns its connection.
     case forwarded
-    /// That host's answer went to the client.
+    /// Sent to the client on behalf of the owning host.
     case returned
     case retry
     case refused
     case reset
     case otherVersion
-    /// It was not answered or forwarded, since too many others were.
+    /// Dropped by the rate limit on stateless responses or forwarding.
     case limited
     case dropped
-    /// The kernel did not take a packet of this node.
+    /// An outgoing packet that the kernel did not accept.
     case unsent
 
     var name: StaticString {

@@ -6,13 +6,13 @@ import Multiplexing
 import NIOCore
 import Synchronization
 
-/// One slot of a port of HTTP/3 on its event loop: gives packets to their connections, and begins new ones.
+/// One socket (slot) of an HTTP/3 port: routes packets to their connections and accepts new ones.
 ///
-/// `+Strays` has the packets of connections that are not here. Confined to its event loop.
+/// Confined to its event loop.
 final class QUICEndpoint: SocketSource, @unchecked Sendable {
-    /// From so many handshakes under way on all loops together, clients first have to prove their addresses.
+    /// The number of concurrent handshakes, across all loops, above which clients must validate their address.
     private static let unprovenMax = 100
-    /// The most receive calls that empty the socket's queue when the endpoint leaves.
+    /// The maximum number of reads used to empty the socket's queue when draining.
     private static let lastCallsMax = 256
 
     let sockets: QUICSockets
@@ -24,17 +24,16 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     let outlet: DatagramOutlet
     var identities = QUICIdentities()
     var relay: QUICRelay
-    /// Limits answers that need no connection.
     private var answers = EventAllowance(burst: 10_000, perSecond: 10_000)
-    /// Limits packets for other hosts.
+    /// Rate-limits the packets forwarded to other hosts.
     var forwards = EventAllowance(burst: 50_000, perSecond: 50_000)
-    /// By each of their IDs.
+    /// The connections, keyed by each of their connection IDs.
     private var connections: [ConnectionID: DownstreamHTTP3] = [:]
-    /// Connections whose handshake is under way, the oldest first.
+    /// The connections with a handshake in progress, oldest first.
     private(set) var handshakes: [DownstreamHTTP3] = []
-    /// The free slots that it reads, too.
+    /// The unowned slots that this endpoint also reads.
     private var freeSlots: [Int: FreeSlot] = [:]
-    /// Whether it takes no new connections, and closes with its last one.
+    /// Whether the endpoint rejects new connections and closes after its last one.
     private var isLeaving = false
     private var isClosed = false
 
@@ -65,7 +64,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         _ = self.receive(from: self.outlet.socket, now: now)
     }
 
-    /// Returns whether there was anything.
+    /// Receives a batch of datagrams, and returns whether there were any.
     fileprivate func receive(from socket: CInt, now: UInt64) -> Bool {
         guard !self.isClosed, let batch = self.worker.datagrams?.batch,
             case .datagrams(let slots) = batch.receiveRequests(from: socket)
@@ -102,7 +101,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         }
     }
 
-    /// Reads the slots that no instance has, so that clients of one that died hear of it at once.
+    /// Reads the slots that no instance owns, so that the clients of a crashed instance are reset promptly.
     func care(for slots: [Int]) {
         for slot in self.freeSlots.keys where !slots.contains(slot) { self.stopReading(slot) }
         for slot in slots where self.freeSlots[slot] == nil && !self.isClosed {
@@ -121,7 +120,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     private func admit(_ packet: QUICPacket, id: ConnectionID, by way: ClientWay, congestion: UInt8, now: UInt64) {
         let date = WallClock.nanoseconds
-        // A client that is not answered sends its packet again, which then goes to another instance.
+        // A client that gets no reply retransmits, and then reaches another instance.
         guard !self.isLeaving || !self.sockets.isInherited, !self.listener.turnsAway(way.path.client.address),
             let keys = self.shared.keys,
             let opening = way.path.client.withBytes({ QUICOpening(packet, from: $0, keys: keys, date: date) })
@@ -151,7 +150,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     /// Whether the node and the listener may have one more connection.
     var hasRoom: Bool { self.worker.hasRoomForClient && self.listener.settings.slots.connections.room > 0 }
 
-    /// A new ID that leads to a connection.
+    /// Issues a new connection ID and registers it.
     func issueID(for connection: DownstreamHTTP3, key: QUICKeys.Key) -> ConnectionID {
         while true {
             let id = key.makeID(self.home, slot: self.slot)
@@ -167,7 +166,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
 
     // MARK: Output
 
-    /// Sends the packet that was written to the room of the loop's sender.
+    /// Sends the packet that was written to the loop's ``PacketSender`` buffer.
     func send(_ count: Int, by way: ClientWay, congestion: UInt8) {
         let sender = self.worker.packets
         guard let relay = way.relay else {
@@ -177,7 +176,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.pass(packet, as: .returned, of: way.path, congestion: congestion, to: relay)
     }
 
-    /// Sends an answer that needs no connection; `write` returns its length.
+    /// Sends a stateless response, such as a Retry or reset.
+    ///
+    /// `write` returns its length.
     func answer(_ outcome: QUICOutcome, by way: ClientWay, now: UInt64, _ write: (UnsafeMutableRawPointer) -> Int) {
         guard self.answers.allow(at: .nanoseconds(now)) else { return self.count(.limited) }
         let count = write(self.worker.packets.room)
@@ -185,9 +186,9 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         if count > 0 { self.send(count, by: way, congestion: 0) }
     }
 
-    // MARK: The end
+    // MARK: Shutdown
 
-    /// Takes no new connections but those that the kernel has given to it already, and asks all clients to go elsewhere.
+    /// Accepts the connections already queued on the socket, then stops accepting and drains all connections.
     func leave() {
         var calls = 0
         while calls < Self.lastCallsMax, self.receive(from: self.outlet.socket, now: self.worker.now) { calls += 1 }
@@ -196,17 +197,17 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
         self.closeIfOver()
     }
 
-    /// Whether its connections are to end.
+    /// Whether this endpoint or its worker is draining.
     var isDraining: Bool { self.isLeaving || self.worker.isDraining }
 
     func closeIfOver() { if self.isLeaving, self.connections.isEmpty { self.close() } }
 
-    /// Closes all connections, and gives the slot back.
+    /// Closes all connections and releases the slot.
     func close() {
         guard !self.isClosed else { return }
         self.isClosed = true
         for connection in Array(self.connections.values) { connection.closeNow() }
-        // The sockets may be closed before the turn ends.
+        // Flush now, since the sockets may close before this event loop iteration ends.
         self.worker.packets.turnEnded()
         self.care(for: [])
         self.worker.sockets.unwatch(self.outlet.socket)
@@ -216,7 +217,7 @@ final class QUICEndpoint: SocketSource, @unchecked Sendable {
     }
 }
 
-/// The socket of a slot that no instance has.
+/// Reads the socket of a slot that no instance owns.
 private final class FreeSlot: SocketSource {
     private let slot: Int
     private let endpoint: QUICEndpoint

@@ -4,20 +4,20 @@ import Glibc
 import Multiplexing
 import Routing
 
-/// What requests and logs know of the TLS of a client of HTTP/3.
+/// The TLS details of an HTTP/3 client, for requests and logs.
 final class QUICSecurity: ClientSecurity {
     private(set) var certificate: [UInt8] = []
     private(set) var subject = ""
     var shown: ShownCertificate?
     var version: StaticString? { "TLSv1.3" }
 
-    /// Checks a client whose handshake is done, which may have resumed a session of any listener; returns why it is refused.
+    /// Validates a completed handshake, and returns the failure, if any.
     ///
-    /// `certificates`: Its chain in DER.
+    /// The client may have resumed a session from any listener. `certificates` is its chain in DER.
     func establish(name: String?, certificates: [[UInt8]], by tls: ListenerTLS) -> HandshakeFailure? {
         let snapshot = tls.snapshot
         if snapshot.refuses(name) { return .unknownName }
-        // A client that names no host could not have asked for another certificate.
+        // Without SNI, the client could not have selected another certificate.
         if name != nil, let choice = snapshot.choice {
             self.shown = ShownCertificate(choice, place: choice.place(forName: name))
         }
@@ -29,14 +29,14 @@ final class QUICSecurity: ClientSecurity {
     }
 }
 
-/// A listener's certificates as the TLS library of QUIC takes them, each made when a client of this event loop first needs it.
+/// A listener's certificates in the format of the QUIC TLS library, converted on demand per event loop.
 struct QUICIdentities {
-    /// Stands for the set of certificates that they were made of.
+    /// Identifies the certificate set that the cache was built from.
     private var source: AnyObject?
-    /// By their index among the listener's.
+    /// Keyed by the certificate's index in the listener.
     private var made: [Int: QUICIdentity] = [:]
 
-    /// The certificate for a client that asks for a name, or for none; nil where it is refused.
+    /// Returns the certificate for an SNI name, or nil if the name is rejected.
     mutating func identity(for name: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
         guard !snapshot.refuses(name) else { return nil }

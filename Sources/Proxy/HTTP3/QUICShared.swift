@@ -4,16 +4,20 @@ import Multiplexing
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// What all ports of HTTP/3 of a node have in common: the keys, and where the other members are.
+/// The state shared by all of a node's HTTP/3 ports: the keys and the addresses of the other members.
 package final class QUICShared: Sendable {
-    /// Reads the keys that the nodes of a cluster share; may block, and throws what is wrong with their file.
+    /// Reads the cluster's shared keys.
+    ///
+    /// May block, and throws if the key file is invalid.
     package typealias KeySource = @Sendable (Configuration) throws -> KeyRing
 
-    /// What the cluster knows of somebody who may have connections.
+    /// The cluster's view of a node or host that may own connections.
     enum Whereabouts {
-        /// The port of the address has no meaning.
+        /// The owner is alive at this address.
+        ///
+        /// The port is unused.
         case living(SocketAddress)
-        /// It has left, or is dead.
+        /// The owner has left or is dead.
         case gone
     }
 
@@ -21,16 +25,18 @@ package final class QUICShared: Sendable {
     let source: KeySource?
     private let present = NIOLockedValueBox<QUICKeys?>(nil)
     private let members = NIOLockedValueBox<[(name: String, host: String, place: Whereabouts)]>([])
-    /// Made of ``members`` when it is first needed.
+    /// An index of ``members``, built on demand.
     private let owners = NIOLockedValueBox<[QUICHome.Owner: Whereabouts]?>(nil)
 
-    /// `node`, `host`: The names that other members know; without `keys` no listener serves HTTP/3.
+    /// `node` and `host` are the names known to other members.
+    ///
+    /// Without `keys`, no listener serves HTTP/3.
     package init(node: String = "", host: String = "", keys: KeySource? = nil) {
         self.names = (node, host)
         self.source = keys
     }
 
-    /// Nil before a listener has needed any.
+    /// Nil until a listener needs keys.
     var keys: QUICKeys? { self.present.withLockedValue { $0 } }
 
     /// Reads the keys for a configuration; nil where no listener needs any.
@@ -41,10 +47,12 @@ package final class QUICShared: Sendable {
         return QUICKeys(ring.sealing.secret, others: ring.keys.dropFirst().map(\.secret))
     }
 
-    /// Puts keys in force; connections that are left of a former configuration keep theirs where there are none.
+    /// Installs new keys.
+    ///
+    /// Nil keeps the old ones, for connections that remain from an earlier configuration.
     func use(_ keys: QUICKeys?) { self.present.withLockedValue { $0 = keys ?? $0 } }
 
-    /// What the IDs of connections at some sockets say.
+    /// Returns the owner and address encoded in the connection IDs issued on these sockets.
     func home(of sockets: QUICSockets) -> QUICHome {
         QUICHome(
             sockets.isInherited ? .host(self.names.host) : .node(self.names.node),
@@ -53,7 +61,7 @@ package final class QUICShared: Sendable {
         )
     }
 
-    /// Takes the members from the cluster's view.
+    /// Updates the member list.
     package func apply(_ view: ClusterView) {
         let members = view.members.map { member in
             let address = try? SocketAddress(packedIPAddress: ByteBuffer(bytes: member.address.bytes), port: 0)
@@ -64,7 +72,7 @@ package final class QUICShared: Sendable {
         self.owners.withLockedValue { $0 = nil }
     }
 
-    /// Nil for an owner that is no member.
+    /// Returns nil if the owner is not a cluster member.
     func whereabouts(of owner: QUICHome.Owner) -> Whereabouts? {
         self.owners.withLockedValue { owners in
             if owners == nil {

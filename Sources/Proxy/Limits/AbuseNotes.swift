@@ -1,25 +1,24 @@
 import Logging
 import Multiplexing
 
-/// Clients of one event loop whose connections were ended for misuse of HTTP/2 or HTTP/3, until they are logged.
+/// Aggregates one event loop's disconnects for HTTP/2 or HTTP/3 abuse until they are logged.
 struct AbuseNotes {
-    /// The most reasons that are noted at a time: each gets a log line every second.
+    /// Bounds the log volume: each entry produces one line per second.
     private static let most = 16
 
-    /// What happened for one reason at one listener.
+    /// The disconnects for one reason on one listener.
     struct Note: Sendable {
         let listener: String
         let version: HTTPVersion
         let reason: String
         /// The first client's address.
         let client: String
-        /// How many clients it happened to.
         var count = 1
     }
 
     private var notes: [Note] = []
 
-    /// A client has lost its connection.
+    /// Records a disconnect.
     mutating func add(_ abuse: ClientAbuse, by peer: StreamPeer) {
         let (reason, listener, version) = (abuse.text, peer.listener.name, peer.version)
         if let index = self.notes.firstIndex(where: {
@@ -31,7 +30,7 @@ struct AbuseNotes {
         }
     }
 
-    /// Returns all notes and forgets them.
+    /// Removes and returns all entries.
     mutating func take() -> [Note] {
         defer { self.notes = [] }
         return self.notes
@@ -39,11 +38,10 @@ struct AbuseNotes {
 }
 
 extension ProxyServer {
-    /// Tells the log of clients that lost their connections.
     func tell(_ notes: [AbuseNotes.Note]) {
         for note in notes {
             self.logger.warning(
-                "a client lost its \(note.version.name) connection",
+                "a client lost its \(note.version.name) connection for protocol abuse",
                 metadata: [
                     "listener": "\(note.listener)", "client": "\(note.client)", "reason": "\(note.reason)",
                     "clients": "\(note.count)",

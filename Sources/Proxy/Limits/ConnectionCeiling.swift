@@ -1,17 +1,15 @@
-/// How many client connections a node takes: as many as it has descriptors for, and fewer while memory is short.
+/// The node's client connection limit: set by its file descriptors, and reduced under memory pressure.
 ///
-/// Memory that a process frees does not go back to the system at once, so high usage that does not grow says nothing. The ceiling
-/// is lowered by a tenth each time that usage has grown further, and raised again when there is enough memory.
+/// Freed memory is not returned to the OS immediately, so high but stable usage means little. The limit drops by a
+/// tenth each time usage grows further, and rises again once there is enough memory.
 struct ConnectionCeiling: Equatable {
-    /// Fractions of the memory in use: from the first on memory is short, and below the second there is enough.
+    /// The fractions of memory in use above which the limit is lowered, and below which it is raised.
     private static let short = 0.9
     private static let enough = 0.8
-    /// By how much that fraction must have grown since the ceiling was last lowered; so it is lowered twenty times at most.
+    /// The growth in usage needed to lower the limit again, so it is lowered at most twenty times.
     private static let step = 0.005
 
-    /// Connections that are always taken.
     let least: Int
-    /// The most connections that are ever taken.
     let most: Int
     private(set) var value: Int
     /// The fraction of the memory that was in use when the ceiling was last lowered.

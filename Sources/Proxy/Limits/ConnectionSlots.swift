@@ -4,10 +4,10 @@ import NIOConcurrencyHelpers
 /// The limit on a listener's client connections; further clients wait in the kernel's queue, as with HAProxy's `maxconn`.
 final class ConnectionSlots: Sendable {
     private let slots: Slots
-    /// Called as soon as there is room again, to go on accepting.
+    /// Callbacks that resume accepting once a slot is free.
     private let waiting = NIOLockedValueBox<[@Sendable () -> Void]>([])
 
-    /// `limit`: Nil for any number.
+    /// A nil `limit` means unlimited.
     init(limit: Int?) {
         self.slots = Slots(limit: limit)
     }
@@ -17,23 +17,22 @@ final class ConnectionSlots: Sendable {
     /// Connections that were accepted before a reload brings a limit are not counted.
     var isLimited: Bool { self.slots.isLimited }
 
-    /// How many more connections may come.
+    /// The number of free slots.
     var room: Int { self.slots.room }
 
     func enter() { self.slots.acquireAnyway() }
 
-    /// A connection that was counted is closed.
+    /// Releases the slot of a closed connection.
     func leave() {
         self.slots.release()
         self.tellOfRoom()
     }
 
-    /// Changes how many there may be.
     func setLimit(_ limit: Int?) {
         if self.slots.setLimit(limit) { self.tellOfRoom() }
     }
 
-    /// Calls `action` once when there is room, from whatever thread makes it.
+    /// Calls `action` once when a slot is free, on the thread that frees it.
     func whenRoom(_ action: @escaping @Sendable () -> Void) {
         self.waiting.withLockedValue { $0.append(action) }
         // A connection may have been closed just before the action was added.

@@ -1,18 +1,18 @@
 import Synchronization
 
-/// How much of requests all event loops of the node hold together.
+/// The total size of the request data buffered by all event loops.
 final class HeldMemory: Sendable {
-    /// From so many bytes on, no body is gathered that could go on at once.
+    /// Above this total, bodies that could be streamed are no longer buffered.
     private static let gatheredMax = 64 << 20
 
     private let bytes = Atomic<Int>(0)
 
-    /// Whether bodies may be gathered.
+    /// Whether optional body buffering is allowed.
     var hasRoom: Bool { self.bytes.load(ordering: .relaxed) < Self.gatheredMax }
 
-    /// Counts bytes that an event loop holds more than before, or fewer.
+    /// Adds to or subtracts from the total.
     func change(by count: Int) {
-        // Most requests hold nothing.
+        // Most requests buffer nothing.
         if count != 0 { self.bytes.add(count, ordering: .relaxed) }
     }
 }

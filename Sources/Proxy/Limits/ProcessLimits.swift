@@ -1,11 +1,12 @@
 import Glibc
 
-/// What the system lets the process have.
+/// The process's file descriptor and memory limits.
 enum ProcessLimits {
-    /// Raises the number of files that may be open as far as it may be: programs that start others keep it low for the sake
-    /// of old ones that use select(2).
+    /// Raises the soft open file limit to the hard limit.
     ///
-    /// - Returns: The number in force.
+    /// It is usually kept low for programs that use select(2).
+    ///
+    /// - Returns: The resulting limit.
     static func raiseFiles() -> Int {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 1_024 }
@@ -17,28 +18,28 @@ enum ProcessLimits {
         return Int(clamping: limit.rlim_cur)
     }
 
-    /// Bytes of memory that are in use.
+    /// The resident set size in bytes.
     static var memoryInUse: Int? { self.memoryBytes?.resident }
 
-    /// Bytes of memory that are in use and belong to no file.
+    /// The resident bytes that are not file-backed.
     static var ownMemory: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
 
     private static var memoryBytes: (resident: Int, shared: Int)? {
-        // Pages in all, those resident, and those of them that belong to files: proc_pid_statm(5).
+        // The total, resident and file-backed page counts; see proc_pid_statm(5).
         let pages = self.firstLine(of: "/proc/self/statm")?.split(separator: " ").prefix(3).compactMap { Int($0) } ?? []
         guard pages.count == 3 else { return nil }
         let size = max(1, sysconf(CInt(_SC_PAGESIZE)))
         return (pages[1] * size, pages[2] * size)
     }
 
-    /// Bytes of memory that there are: those of the machine, or fewer where a control group has less (cgroups(7)).
+    /// The available memory in bytes: the machine's, or a lower cgroup limit (cgroups(7)).
     ///
-    /// `isOwn`: Whether the process has them for itself, and not together with others of its host.
+    /// `isOwn` is true if the limit applies to this process alone.
     static var memory: (bytes: Int, isOwn: Bool) {
         let machine = max(1, sysconf(CInt(_SC_PHYS_PAGES))) * max(1, sysconf(CInt(_SC_PAGESIZE)))
         let root = "/sys/fs/cgroup"
         var limits = [machine]
-        // Version 2 has one group for everything, and each is within the one above it.
+        // cgroup v2 has a single hierarchy, and every ancestor's limit applies.
         var group = self.firstLine(of: "/proc/self/cgroup").map { $0.hasPrefix("0::/") ? $0.dropFirst(3) : "" } ?? ""
         let own = self.firstLine(of: "\(root)\(group)/memory.max").flatMap { Int($0) }
         while true {

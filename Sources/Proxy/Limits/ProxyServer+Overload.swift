@@ -4,24 +4,23 @@ import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// New work is turned away before descriptors or memory run out.
+/// Load shedding: rejects new connections before file descriptors or memory run out.
 extension ProxyServer {
-    /// Descriptors that are no connections: of the event loops, listeners, logs, the cluster and the admin API.
+    /// The descriptors reserved for event loops, listeners, logs, the cluster and the admin API.
     private static let ownFiles = 32
     private static let ownFilesPerLoop = 4
-    /// Nanoseconds of silence after which an idle connection is closed to make room for others, when the node is full.
+    /// Nanoseconds after which idle connections are closed while the node is at its limit.
     private static let quietWhenFull: UInt64 = 5_000_000_000
-    /// The time between two log lines about a full node.
     private static let tellingInterval = Duration.seconds(60)
 
-    /// How many clients the node has room for, and what that depends on.
+    /// The node's connection limit and its inputs.
     struct Room {
         var ceiling: ConnectionCeiling
-        /// Bytes of memory that the usage is compared with.
+        /// The memory limit in bytes.
         let memory: Int
         /// Whether the instances of the host share that memory.
         let isMemoryShared: Bool
-        /// How many clients had been turned away at the last review.
+        /// The total number of rejected clients at the last check.
         var turnedAway: UInt64 = 0
         var toldAt: Duration?
     }
@@ -41,7 +40,7 @@ extension ProxyServer {
         )
     }
 
-    /// The room that a node begins with: half of its descriptors, since each client may need one more for its backend.
+    /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
     static func room(_ node: Configuration.NodeSettings, loops: Int) -> Room {
         let files = ProcessLimits.raiseFiles() - self.ownFiles - self.ownFilesPerLoop * loops
         let most = node.maxConnections ?? max(loops, files / 2)
@@ -91,7 +90,7 @@ extension ProxyServer {
         }
         guard isDue else { return }
         self.logger.error(
-            "new connections are answered 503: there is no room for more clients",
+            "connection limit reached; rejecting new connections with 503",
             metadata: [
                 "connections": "\(most)",
                 "remedy": isMemoryShort ? "more memory" : "more descriptors (LimitNOFILE=) or node.max_connections",

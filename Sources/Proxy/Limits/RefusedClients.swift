@@ -4,20 +4,20 @@ import Logging
 import NIOConcurrencyHelpers
 import Routing
 
-/// Clients that a limit of a tcp or udp listener has turned away, until the log tells of them.
+/// Aggregates the clients rejected by a TCP or UDP listener's limits until they are logged.
 ///
-/// They have no lines of their own in the access log, since a flood of them is what such limits are for.
+/// They get no access log lines, since these limits exist to handle floods.
 struct RefusedClients: Sendable {
     struct Limit: Hashable, Sendable {
         let listener: String
         let reason: AnswerReason
     }
 
-    /// What one limit has turned away.
+    /// The rejections by one limit.
     struct Refusals: Sendable {
         /// The address of the first client.
         let client: String
-        /// How many connections or datagrams.
+        /// The number of rejected connections or datagrams.
         var count = 1
     }
 
@@ -25,10 +25,9 @@ struct RefusedClients: Sendable {
     private static let interval = Duration.seconds(60)
 
     private var refusals: [Limit: Refusals] = [:]
-    /// When the log last told of each limit.
     private var toldAt: [Limit: Duration] = [:]
 
-    /// A client was turned away.
+    /// Records a rejection.
     mutating func add(_ reason: AnswerReason, by client: IPAddress?, at listener: String) {
         let limit = Limit(listener: listener, reason: reason)
         guard self.refusals[limit] == nil else {
@@ -38,7 +37,7 @@ struct RefusedClients: Sendable {
         self.refusals[limit] = Refusals(client: client?.text ?? "unknown")
     }
 
-    /// Takes over what another event loop has noted.
+    /// Merges in another event loop's counts.
     mutating func merge(_ other: RefusedClients) {
         for (limit, more) in other.refusals {
             if self.refusals[limit] == nil {
@@ -49,14 +48,14 @@ struct RefusedClients: Sendable {
         }
     }
 
-    /// Returns everything and forgets it.
+    /// Removes and returns all entries.
     mutating func take() -> RefusedClients {
         guard !self.refusals.isEmpty else { return self }
         defer { self = RefusedClients() }
         return self
     }
 
-    /// Returns and forgets what the log is to tell of now: the first refusal at once, then the sum of each minute.
+    /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
     mutating func takeDue(now: Duration) -> [(limit: Limit, refusals: Refusals)] {
         self.toldAt = self.toldAt.filter { now - $0.value < Self.interval }
         let due = self.refusals.filter { self.toldAt[$0.key] == nil }
@@ -69,7 +68,7 @@ struct RefusedClients: Sendable {
 }
 
 extension ProxyServer {
-    /// Tells the log of clients that limits turned away.
+    /// Merges in an event loop's rejections and logs those that are due.
     func tell(_ refused: RefusedClients, now: Duration) {
         let due = self.refused.withLockedValue { all in
             all.merge(refused)
@@ -78,7 +77,7 @@ extension ProxyServer {
         for (limit, refusals) in due {
             let isRate = limit.reason == .rateLimited
             self.logger.warning(
-                "clients are turned away: they exceed the listener's \(isRate ? "rate_limit" : "client_limit")",
+                "clients rejected by the listener's \(isRate ? "rate_limit" : "client_limit")",
                 metadata: [
                     "listener": "\(limit.listener)", "client": "\(refusals.client)", "count": "\(refusals.count)",
                 ]

@@ -4,25 +4,26 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A client that the node has no room for: its first request is answered 503, and its connection ends.
+/// Responds with 503 and closes the connection when the node is overloaded.
 ///
-/// The answer waits for the request, since clients take what comes before it for an error. Confined to its event loop.
+/// It waits for the request first, since clients treat an unsolicited response as an error. Confined to its event loop.
 final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// What tells a client of HTTP/2 that none of its requests was looked at, so that it may send them elsewhere: empty
-    /// SETTINGS, then GOAWAY with ENHANCE_YOUR_CALM (RFC 9113 sections 6.5 and 6.8).
+    /// Empty SETTINGS, then GOAWAY with ENHANCE_YOUR_CALM (RFC 9113 sections 6.5 and 6.8).
+    ///
+    /// It tells an HTTP/2 client that no request was processed, so all may be retried elsewhere.
     private static let goAway = ByteBuffer(bytes: [
         0, 0, 0, 4, 0, 0, 0, 0, 0,
         0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 11,
     ])
-    /// Nanoseconds for all of it.
+    /// The connection's maximum lifetime in nanoseconds.
     private static let time: UInt64 = 5_000_000_000
 
     private let worker: Worker
     private let listener: LoopListener
-    /// Whether the client gets an answer; else its connection is closed at once.
+    /// If false, the connection is closed immediately.
     private let answers: Bool
     private var context: ChannelHandlerContext?
     private var isAnswered = false
@@ -51,10 +52,10 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        // What follows is read and thrown away: a connection with unread bytes would be reset, and the answer lost.
+        // Discard further input: closing with unread data would reset the connection and lose the response.
         guard !self.isAnswered else { return }
         self.isAnswered = true
-        // No request of HTTP/1.1 begins as HTTP/2 does.
+        // No HTTP/1.1 request starts like the HTTP/2 preface.
         let isHTTP2 = self.unwrapInboundIn(data).readableBytesView.starts(with: "PRI ".utf8)
         let answer = isHTTP2 ? Self.goAway : self.refusal
         let written = context.eventLoop.makePromise(of: Void.self)
@@ -89,23 +90,22 @@ final class TurnedAwayClient: TimedObject, ChannelInboundHandler, @unchecked Sen
     }
 }
 
-/// The client connections that the node takes, as one event loop sees them.
+/// One event loop's view of the node's client connection limit.
 struct ClientRoom {
     /// The limit on client connections, common to all event loops.
     var slots = Slots()
     var turnedAway = 0
-    /// Clients that were turned away so far.
     var turnedAwayTotal: UInt64 = 0
 }
 
 extension Worker {
-    /// Whether one more client may come.
     var hasRoomForClient: Bool { self.clients.slots.hasRoom }
 
-    /// Whether one more may be turned away with an answer; beyond that its connection is closed at once.
+    /// Whether another rejected client can get a 503.
+    ///
+    /// Otherwise its connection is closed immediately.
     var canAnswerTurnedAway: Bool { self.clients.turnedAway < max(4, self.clients.slots.most / self.loopCount / 8) }
 
-    /// Counts a client for which there is no room.
     func countTurnedAway(by listener: LoopListener) {
         self.clients.turnedAwayTotal &+= 1
         listener.metrics.accepted &+= 1

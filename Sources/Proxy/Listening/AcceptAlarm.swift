@@ -2,7 +2,7 @@ import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 
-/// Tells the operator that a listener cannot accept connections, at most once a minute.
+/// Logs a listener's accept errors, at most once a minute.
 final class AcceptAlarm: Sendable {
     /// Nanoseconds between two messages of one kind.
     private static let interval: UInt64 = 60_000_000_000
@@ -16,10 +16,10 @@ final class AcceptAlarm: Sendable {
         self.logger = logger
     }
 
-    /// The socket was closed by an error, and not by this node.
+    /// Logs that the listening socket was closed by an error.
     func closed() {
         let metadata: Logger.Metadata = ["listener": "\(self.listener)"]
-        self.logger.error("the listening socket broke: restart the node", metadata: metadata)
+        self.logger.error("listening socket failed; restart the node", metadata: metadata)
     }
 
     func failed(_ failure: IOError, now: UInt64 = NIODeadline.now().uptimeNanoseconds) {

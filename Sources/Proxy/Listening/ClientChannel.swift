@@ -7,14 +7,12 @@ import NIOSSL
 
 /// Sets up the channel of a client's connection, whichever object accepted it.
 enum ClientChannel {
-    /// Adds the handlers of a client's connection; on its event loop, before it is active.
+    /// Adds a client connection's handlers, on its event loop and before it becomes active.
     ///
-    /// From the socket on: the PROXY header, where a front sends one, then TLS, then requests.
+    /// The order is PROXY protocol, TLS, then HTTP. ``DownstreamHTTP2`` takes over later if ALPN or the cleartext
+    /// preface selects HTTP/2.
     ///
-    /// Which version of HTTP follows is known only later: ``DownstreamHTTP2`` replaces the last handler when the TLS handshake,
-    /// or without TLS the client's first line, asks for HTTP/2.
-    ///
-    /// - Throws: What the pipeline throws when the channel is closed already.
+    /// - Throws: A pipeline error if the channel is already closed.
     static func configure(_ channel: any Channel, entrance: Entrance) throws {
         let pipeline = channel.pipeline.syncOperations
         let listener = entrance.listener
@@ -23,7 +21,7 @@ enum ClientChannel {
         if isIntroduced { try pipeline.addHandler(ProxyHeaderHandler(listener: listener)) }
         if let router = listener.settings.streamRouter {
             guard entrance.worker.hasRoomForClient, let tls = listener.settings.tls else {
-                // There is no way to refuse a client that all protocols have, so the connection is closed without an answer.
+                // A TCP listener has no protocol-independent error response, so just close the connection.
                 try pipeline.addHandler(TurnedAwayClient(entrance, answers: false))
                 return
             }

@@ -1,10 +1,10 @@
-/// Accepts the connections of one listener's socket and deals them out to all event loops in turn.
+/// Accepts connections on one listening socket and distributes them round-robin to the event loops.
 protocol ConnectionAcceptor: Sendable {
     /// Whether the socket was closed by an error.
     var isBroken: Bool { get }
 
-    /// Ends it; what was accepted goes on.
+    /// Stops accepting, leaving established connections open.
     ///
-    /// `settle`: Goes through all event loops once.
+    /// `settle` waits for every event loop to run once.
     func close(settle: () async -> Void) async
 }

@@ -3,17 +3,19 @@ import Glibc
 import HTTPWire
 import NIOCore
 
-/// One listener on one event loop, to which accepted connections are handed to be served there.
+/// Hands accepted connections to one listener on one event loop.
 struct Entrance: Sendable {
     let worker: Worker
     let listener: LoopListener
 
-    /// Serves a connection, which belongs to the node from now on; from any thread.
+    /// Takes ownership of a connection and serves it.
+    ///
+    /// Callable from any thread.
     ///
     /// - Parameters:
-    ///   - connection: Its socket.
-    ///   - whenArrived: Called on its event loop as soon as the connection has reached it, even if that is closed by then.
-    ///   - whenClosed: Called when the connection is closed.
+    ///   - connection: The accepted socket.
+    ///   - whenArrived: Called when the connection reaches its event loop, even if it is closed by then.
+    ///   - whenClosed: Called when the connection closes.
     func take(
         _ connection: AcceptedSocket,
         whenArrived: (@Sendable () -> Void)? = nil,
@@ -41,7 +43,7 @@ struct Entrance: Sendable {
         }
         let client = SocketConnection(connection.socket, of: connection.client, on: loop, whenClosed: whenClosed)
         let listener = self.listener
-        // Connections with a PROXY header or TLS need a channel with handlers, and so do clients that are turned away.
+        // The PROXY protocol, TLS and overload rejection need a channel pipeline.
         let isSecure = listener.settings.tls != nil
         let isPlain = !isSecure && !listener.settings.acceptProxy.contains(connection.client?.address)
         guard isPlain || listener.settings.streamRouter != nil && !isSecure, self.worker.hasRoomForClient else {

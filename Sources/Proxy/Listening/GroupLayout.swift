@@ -1,25 +1,28 @@
 import ApusConfiguration
 
-/// Says which index each group of a listener's routes has.
+/// Assigns a stable index to each of a listener's route groups.
 ///
-/// Compiled routes know the index of their group. So a group keeps its index while others come and go, and some indices may be unused.
+/// Compiled routes store their group's index, so it must not change as other groups are added or removed. Some indices
+/// may be unused.
 struct GroupLayout: Sendable {
-    /// By index; the first are those of the file, and an unused index has none.
+    /// The routes by group index.
+    ///
+    /// Index 0 holds the configuration file's routes; unused indices are empty.
     let routes: [[Route]]
-    /// By index, how many routes come before its group.
+    /// The number of routes that precede each group.
     let starts: [Int]
-    /// By bucket, the indices of its groups in their order; empty without added routes.
+    /// The ordered group indices in each bucket; empty if there are no added routes.
     let buckets: [[Int]]
     /// The added groups in their order.
     private let added: [(group: RouteGroup, index: Int)]
 
-    /// `former`: The layout before a change; nil for none.
+    /// Creates a layout that keeps the indices of the previous one, if any.
     init(_ listener: Listener, former: GroupLayout?) {
         let (before, present) = (former?.added ?? [], Set(listener.added.map(ObjectIdentifier.init)))
         let known = Dictionary(before.map { (ObjectIdentifier($0.group), $0.index) }) { first, _ in first }
         var count = listener.added.isEmpty ? 1 : former?.routes.count ?? 1
         let used = Set(before.map(\.index))
-        // Those of replaced groups come first: a group that was made again with the same routes gets its index back.
+        // Reuse the indices of replaced groups first, so that a group rebuilt with the same routes keeps its index.
         let freed = before.filter { !present.contains(ObjectIdentifier($0.group)) }.map(\.index)
         var free = (freed + (1..<count).filter { !used.contains($0) })[...]
         self.added = listener.added.map { group in

@@ -5,10 +5,11 @@ import NIOCore
 import Synchronization
 import Systemd
 
-/// Accepts from a socket that systemd passed to all instances of this host, as one of them.
+/// Accepts connections on a socket that systemd shares between all instances on this host.
 final class InheritedAcceptor: ConnectionAcceptor {
-    /// Connections that were accepted and have not reached their event loop, at most: while the loops are behind, connections
-    /// are better left to a sibling, or in the kernel's queue.
+    /// The limit on accepted connections that have not reached their event loop.
+    ///
+    /// While the loops lag, new connections are better left to another instance or the kernel's backlog.
     private static let pendingMax = 64
 
     private let connections: Connections
@@ -16,7 +17,9 @@ final class InheritedAcceptor: ConnectionAcceptor {
     private let thread: NIOLockedValueBox<SharedAcceptor?>
     private let shared: SharedAccepting
 
-    /// Where connections go; used on the acceptor's thread and on the event loops.
+    /// Distributes accepted connections.
+    ///
+    /// Used on the acceptor thread and the event loops.
     private final class Connections: Sendable {
         let entrances: [Entrance]
         let shared: SharedAccepting
@@ -61,16 +64,10 @@ final class InheritedAcceptor: ConnectionAcceptor {
         self.thread = NIOLockedValueBox(nil)
     }
 
-    /// Begins to accept; the socket belongs to the acceptor from then on.
+    /// Starts accepting, and takes ownership of the inherited socket.
     ///
-    /// - Parameters:
-    ///   - socket: A socket that was inherited.
-    ///   - entrances: The listener on all event loops.
-    ///   - slots: The limit on the listener's connections.
-    ///   - shared: Whether this instance takes part, and what is counted.
-    ///   - alarm: Logs failures.
-    /// - Returns: The acceptor.
-    /// - Throws: `SystemFailure` when a thread or a descriptor cannot be had; the socket is the caller's again then.
+    /// `shared` controls whether this instance accepts, and counts its connections. Throws `SystemFailure` if a thread
+    /// or descriptor cannot be created, in which case the caller keeps the socket.
     static func start(
         _ socket: ListeningSocket,
         entrances: [Entrance],
@@ -100,7 +97,7 @@ final class InheritedAcceptor: ConnectionAcceptor {
 
     var isBroken: Bool { self.broken.load(ordering: .relaxed) }
 
-    /// Closes this node's descriptor; connections that wait in the queue are left to the instances that go on accepting.
+    /// Closes this node's descriptor, leaving queued connections to the other instances.
     func close(settle: () async -> Void) async {
         let thread = self.thread.withLockedValue { thread in
             defer { thread = nil }

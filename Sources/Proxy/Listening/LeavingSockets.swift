@@ -3,25 +3,24 @@ import EventLoops
 import Glibc
 import NIOCore
 
-/// Sockets that a reload is about to close, beside which it opens others: a listener may move from `127.0.0.1:80` to
-/// `0.0.0.0:80` and back.
+/// Sockets that a reload is about to close, whose ports new sockets may overlap.
 ///
-/// Linux lets two sockets listen on overlapping addresses of one port where both allow it (`SO_REUSEPORT`), and gives a connection
-/// to the narrower one. So the old socket can empty its queue while the new one takes connections already. Both allow it only
-/// while the new one is opened: else any program of the same user could get a part of the clients.
+/// This lets a listener move between `127.0.0.1:80` and `0.0.0.0:80`. Linux allows overlapping addresses if both
+/// sockets set `SO_REUSEPORT`, and prefers the more specific one, so the old socket can drain while the new one
+/// accepts. The option is set only while the new socket is opened; otherwise any process of the same user could steal
+/// connections.
 struct LeavingSockets {
     private let sockets: [ListeningSocket]
 
-    /// Sockets that will be closed soon.
     init(_ sockets: [ListeningSocket] = []) { self.sockets = sockets }
 
-    /// The sockets of listeners for streams that will be closed; one that systemd holds is not among them.
+    /// Collects the stream sockets of removed listeners, except those held by systemd.
     init(of removed: [OpenListener]) {
         let acceptors = removed.compactMap { $0.acceptor as? SocketAcceptor }
         self.init(acceptors.filter { !$0.isBroken }.map(\.socket))
     }
 
-    /// Opens an address, if need be beside the sockets that are leaving.
+    /// Opens a listening socket, sharing the port with retiring sockets if necessary.
     ///
     /// Throws ``ListeningSocket/Failure``.
     func open(_ endpoint: Endpoint) throws -> ListeningSocket {
@@ -39,7 +38,6 @@ struct LeavingSockets {
 }
 
 extension ListeningSocket {
-    /// Sets whether another socket of the same user may have its port, if that allows it too.
     fileprivate func allowOthers(_ isAllowed: Bool) {
         var value: CInt = isAllowed ? 1 : 0
         setsockopt(self.descriptor, SOL_SOCKET, SO_REUSEPORT, &value, socklen_t(MemoryLayout<CInt>.size))

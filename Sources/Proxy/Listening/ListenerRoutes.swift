@@ -2,23 +2,23 @@ import ApusConfiguration
 import HTTPWire
 import Routing
 
-/// A listener's routes with all that is made of them, group by group.
+/// A listener's compiled routes, by group.
 ///
-/// When objects outside of the file change, only the groups that have other routes are compiled again.
+/// When dynamic configuration changes, only the groups whose routes differ are recompiled.
 final class ListenerRoutes: Sendable {
-    /// What holds for a whole listener because some of its routes ask for it.
+    /// Listener-wide settings derived from its routes.
     struct Needs {
         /// See `[Route].hiddenHeaders`.
         var hiddenHeaders: Set<String> = []
         /// Headers that are stripped only for one host pattern; the key nil stands for routes without a host.
         var hiddenHeadersByHost: [Route.Host?: FieldNames] = [:]
         var identityHeaders: Set<String> = []
-        /// Parameters of queries that have tokens.
+        /// The names of query parameters that carry tokens.
         var tokenParameters: Set<String> = []
         var takesTunnels = false
-        /// Whether a route has other rules for pages of other origins than its listener.
+        /// Whether any route's CORS rules differ from the listener's.
         var hasOwnOrigins = false
-        /// Whether a route names the path at which certificate authorities ask.
+        /// Whether any route names the ACME HTTP-01 challenge path.
         var namesChallenges = false
 
         init() {}
@@ -49,7 +49,7 @@ final class ListenerRoutes: Sendable {
 
     private final class Group: Sendable {
         let compiled: CompiledGroup
-        /// By route, its access rules; empty where no route has any.
+        /// Each route's access policy; empty if no route has one.
         let access: [RouteAccess?]
         let signInSites: [SignInGates.Site]
         let needs: Needs
@@ -67,16 +67,16 @@ final class ListenerRoutes: Sendable {
     let needs: Needs
     /// Nil where no listener of the node has `openid`.
     let signIns: SignInGates?
-    /// Has the error pages of the listener and of its routes.
+    /// The error pages of the listener and its routes.
     let shelf: PageShelf
     let layout: GroupLayout
     private let groups: [Group]
     /// The settings that the groups were compiled for: the listener without its added routes and its TLS.
     private let model: Listener
 
-    /// Compiles the routes of a listener; throws what is wrong with one.
+    /// Compiles a listener's routes, and throws if one is invalid.
     ///
-    /// `former`: Those before a change for which no files have to be read again; else nil.
+    /// Pass the previous routes for reuse only if no files need to be reloaded.
     init(_ listener: Listener, limiters: RateLimiterMaker, limits: ListenerSettings.Limits, former: ListenerRoutes?)
         throws
     {
@@ -102,7 +102,9 @@ final class ListenerRoutes: Sendable {
         self.router = Router(groups: groups.map(\.compiled), buckets: layout.buckets, countsPaths: listener.countsPaths)
     }
 
-    /// The access rules by group and route; a list is empty where none of its routes has any.
+    /// The access policies by group and route.
+    ///
+    /// A list is empty if none of its routes has one.
     var access: [[RouteAccess?]] { self.groups.contains { !$0.access.isEmpty } ? self.groups.map(\.access) : [] }
 
     /// The identity headers of the Ingresses for a request's host, and for the host pattern of its route; nil if there are none.
@@ -115,7 +117,7 @@ final class ListenerRoutes: Sendable {
         return names
     }
 
-    /// What spans need of a route, with its number among all of the listener, from 1; nil where there is no such route.
+    /// Returns a route's tracing attributes and 1-based position in the listener, or nil if it does not exist.
     func label(at place: RoutePlace) -> (isTraced: Bool, path: Route.Path?, number: Int)? {
         let routes = self.groups[place.group].compiled.routes
         guard place.index < routes.count else { return nil }

@@ -7,99 +7,97 @@ import HTTPWire
 import Multiplexing
 import Routing
 
-/// A listener's configuration in the form the event loops read, built once.
+/// A listener's configuration, compiled once for the event loops.
 struct ListenerSettings: Sendable {
     let name: String
     let routes: ListenerRoutes
-    /// Taken from ``routes``, like ``access`` and ``signIns``; a copy for the node's own requests replaces all three.
+    /// Derived from ``routes``, like the next two properties.
+    ///
+    /// A copy for subrequests replaces all three.
     var router: Router
     var access: [[RouteAccess?]]
     /// Nil where no listener of the node has `openid`.
     var signIns: SignInGates?
-    /// What pages of other origins may do where there is no route; nil where nothing says it.
+    /// The CORS rules for requests without a route, if any.
     var origins: OpenOrigins?
-    /// Fields by which routes tell backends who the client is; nil where none does.
+    /// The identity headers that routes send to backends, if any.
     var identity: IdentityNames?
-    /// Where the streams of a tcp listener go; nil on all others.
+    /// The router of a TCP listener; nil for other protocols.
     let streamRouter: StreamRouter?
     let headLimits: HeadLimits
     let bodySizeMax: UInt64
     let headTimeout: UInt64
     let bodyTimeout: UInt64
     let idleTimeout: UInt64
-    /// Bytes a second that clients send and read at least; 0 for any rate.
+    /// The minimum client transfer rate in bytes per second, or 0 for none.
     let minRate: UInt64
     let fallbackHost: [UInt8]
-    /// What requests are marked with before the name of their pool; see ``LoopMark``.
+    /// The listener's part of the loop detection token; see ``LoopMark``.
     let loopMark: FixedText
-    /// What requests get as Via; nil for nothing.
+    /// The `Via` header added to requests, if any.
     let via: ViaField?
-    /// Protocols that clients may change to.
+    /// The protocols that clients may upgrade to.
     let upgrades: UpgradeProtocols
     /// The only peers that may connect; empty for all.
     let acceptFrom: AddressSet
     /// Load balancers in front of this node whose connections begin with a PROXY header.
     let acceptProxy: AddressSet
-    /// Proxies that are believed about clients, and by which fields.
+    /// The proxies whose forwarding headers are trusted.
     let trustedProxies: AddressSet
     let fieldTrust: FieldTrust
-    /// Whether anything depends on who connects.
+    /// Whether `accept_proxy` or trusted proxies are configured.
     let looksAtPeers: Bool
     /// The TLS settings for new connections; nil without TLS.
     let tls: ListenerTLS?
-    /// Whether clients may speak HTTP/2, and what they may do then.
     let speaksHTTP2: Bool
     let http2: HTTP2Configuration
-    /// Nil where clients may not speak HTTP/3.
+    /// Nil if HTTP/3 is disabled.
     let http3: HTTP3Configuration?
-    /// Bounds on handshakes: how many of this listener's at a time, of which each event loop has an equal share, and
-    /// nanoseconds for one.
+    /// The limit on concurrent handshakes, split equally between event loops, and their timeout in nanoseconds.
     let handshakes: (limit: Int, timeout: UInt64)
     let asksForCertificates: Bool
     /// The value of `Strict-Transport-Security`; nil for none.
     let strictTransport: [UInt8]?
-    /// Parameters of queries that have tokens on some route, which logs do not get; nil for none.
+    /// The query parameters that carry tokens on any route, which are removed from logs.
     let tokenParameters: Set<[UInt8]>?
     /// The limits on connections and requests.
     let slots: ListenerSlots
-    /// Answers the challenges of certificate authorities before any route does; nil where none come.
+    /// Responds to ACME HTTP-01 challenges before routing, if any are expected.
     let challenges: ChallengeResponder?
     /// The limits that all requests have to pass; nil for none.
     var gate: RequestGate?
-    /// Nil for the node's own requests, and for a listener that shares nothing with others.
+    /// Nil for subrequests and standalone listeners.
     var bans: ListenerBans?
     /// The limits on each client of a tcp or udp listener; nil for none.
     let arrivalLimits: ArrivalLimits?
-    /// The answer rules where no route has its own; nil for none.
+    /// The default response rules, which routes may override.
     var answers: AnswerRules?
-    /// Set exactly for a listener of protocol udp.
+    /// Set only for UDP listeners.
     let sessions: SessionSettings?
-    /// How requests are traced; nil for not at all.
+    /// Nil if tracing is disabled.
     let traces: TraceSettings?
     /// The configuration's maps; nil without any.
     let maps: ValueMaps?
 
-    /// Names of fields that say who a client is.
+    /// The names of identity headers.
     struct IdentityNames: Sendable {
-        /// Those that clients cannot send on any route.
+        /// The headers stripped from client requests on every route.
         let hidden: FieldNames
-        /// All that a proof may bring.
+        /// All headers that authentication may set.
         let proven: FieldNames
 
-        /// Nil where there are none.
         init?(_ needs: ListenerRoutes.Needs) {
             (self.hidden, self.proven) = (FieldNames(needs.hiddenHeaders), FieldNames(needs.identityHeaders))
             if self.hidden.isEmpty && self.proven.isEmpty { return nil }
         }
     }
 
-    /// The listener's rules for pages of other origins.
+    /// The listener-level CORS rules.
     struct OpenOrigins: Sendable {
         let rules: CrossOriginRules
-        /// Whether they hold for all routes: then a browser may send what no route is for, since no route can forbid it.
+        /// Whether no route overrides the rules, so a preflight without a route can be allowed.
         let holdForAll: Bool
 
-        /// Nil where there are none.
         init?(_ listener: Listener, _ needs: ListenerRoutes.Needs) {
             guard let cors = listener.crossOrigin else { return nil }
             self.rules = CrossOriginRules(cors)
@@ -107,7 +105,7 @@ struct ListenerSettings: Sendable {
         }
     }
 
-    /// The value of Via by the version that a request came in (RFC 9110 section 7.6.3).
+    /// The `Via` value for each HTTP version (RFC 9110 section 7.6.3).
     struct ViaField: Sendable {
         private let values: [FixedText]
 
@@ -128,25 +126,19 @@ struct ListenerSettings: Sendable {
         var clients = ClientCounts()
         /// The cache of checked passwords and tokens.
         var findings = ProofCache()
-        /// The node's ordered certificates; nil for none.
+        /// The node's ACME certificates, if any.
         var issued: IssuedCertificates?
         /// The configuration's maps; nil without any.
         var maps: ValueMaps?
-        /// The node's bans, and the clients that they do not hold for.
+        /// The node's ban table and the exempt address ranges.
         var bans: (book: BanBook, excepted: [AddressRange])?
         var signIns: SignIns?
     }
 
-    /// The settings of a listener.
+    /// Compiles a listener's settings, and throws if a route is invalid.
     ///
-    /// - Parameters:
-    ///   - listener: The listener as configured.
-    ///   - fallbackHost: The host of requests that name none.
-    ///   - tls: The TLS settings of its connections.
-    ///   - limits: Nil for a listener that shares nothing with others.
-    ///   - loopIdentity: What stands for the node in ``LoopMark``.
-    ///   - former: See ``ListenerRoutes``.
-    /// - Throws: What is wrong with a route.
+    /// `fallbackHost` is used for requests without a host. `limits` is nil for a standalone listener. `loopIdentity`
+    /// names the node in ``LoopMark``. See ``ListenerRoutes`` for the reuse of previous routes.
     init(
         _ listener: Listener,
         fallbackHost: String,
@@ -225,7 +217,7 @@ extension HTTP3Configuration {
     /// Nil for a listener without HTTP/3.
     fileprivate init?(_ listener: Listener, limits: HeadLimits) {
         guard listener.http3, let tls = listener.tls else { return nil }
-        // The node ends an idle connection in order, before QUIC would forget it without a word.
+        // Let Apus close an idle connection gracefully before QUIC's idle timeout drops it silently.
         let idle = max(listener.timeouts.idle, listener.timeouts.head) + .seconds(5)
         self.init(
             serving: limits,
@@ -237,11 +229,10 @@ extension HTTP3Configuration {
 }
 
 extension FieldTrust {
-    /// The fields about clients that are believed when a listener's trusted proxies send them.
+    /// The headers that a listener accepts from its trusted proxies.
     init(_ listener: Listener) {
         self = .forwarded
-        // Where this node asks clients for certificates itself, only the node writes the field, even for a client that has shown
-        // none.
+        // If Apus requests client certificates itself, only it sets the header, even when the client sent none.
         if listener.tls?.clientCertificates == nil { self.insert(.certificate) }
         for field in listener.trustedFields {
             switch field {
@@ -254,7 +245,7 @@ extension FieldTrust {
 }
 
 extension Listener.HSTS {
-    /// RFC 6797 section 6.1.
+    /// The `Strict-Transport-Security` value (RFC 6797 section 6.1).
     fileprivate var fieldValue: String {
         "max-age=\(self.maxAge.components.seconds)" + (self.includesSubdomains ? "; includeSubDomains" : "")
             + (self.isPreloaded ? "; preload" : "")

@@ -3,13 +3,13 @@ import Certificates
 import HTTPWire
 import Routing
 
-/// A listener as one event loop sees it: its settings and its counts.
+/// A listener's settings and metrics on one event loop.
 ///
 /// Confined to its event loop.
 final class LoopListener: @unchecked Sendable {
-    /// Replaced whole by a reload.
+    /// The compiled settings, which a reload replaces as a whole.
     ///
-    /// It is read field by field: a copy counts references to all that it has, up to thirty objects that event loops share.
+    /// Read individual properties: copying the struct retains up to thirty objects that event loops share.
     var settings: ListenerSettings {
         didSet {
             self.routeCounts.replace(oldValue.routes, by: self.settings.routes)
@@ -18,22 +18,24 @@ final class LoopListener: @unchecked Sendable {
     }
     /// The configuration's maps; nil without any.
     private(set) var maps: LoopMaps?
-    /// The fields that say who a client is, as long as it has not proven that; nil where there are none.
+    /// The identity headers of an unauthenticated request, or nil if the listener has none.
     private(set) var proven: ProvenFields?
     /// The pools, in the order that the settings' routes refer to; replaced together with the settings.
     var pools: [LoopPool] = []
-    /// Whether a reload has removed it: connections that are left end with their next answer.
+    /// Whether a reload has removed the listener.
+    ///
+    /// Remaining connections close after their next response.
     var isRemoved = false
     var metrics = ListenerMetrics()
     var routeCounts = RouteCounts()
-    /// Whether its requests have a line in the access log; false for those that the node sends itself.
+    /// Whether requests are written to the access log; false for subrequests.
     var isLogged = true
     var handshakes = HandshakeQueue()
-    /// Counts of a tcp listener's streams.
+    /// The counters of a TCP listener.
     var streamCounters = StreamCounters()
-    /// The authorities whose client certificates are required now.
+    /// The CAs that client certificates must currently chain to.
     var trust: ClientTrust?
-    /// How often that has changed.
+    /// Incremented to make existing connections close after their next response.
     var trustGeneration: UInt32 = 0
 
     init(_ settings: ListenerSettings) {
@@ -44,7 +46,7 @@ final class LoopListener: @unchecked Sendable {
 
     var name: String { self.settings.name }
 
-    /// Its metrics with the counts of its routes.
+    /// The listener's metrics, including per-route counts.
     var reportedMetrics: ListenerMetrics {
         var metrics = self.metrics
         metrics.routes = self.routeCounts.all(of: self.settings.routes)
@@ -53,7 +55,7 @@ final class LoopListener: @unchecked Sendable {
 }
 
 extension LoopListener {
-    /// Whether a new connection or session of a peer is closed before anything is read from it; that is counted.
+    /// Returns whether a peer is denied or banned before anything is read from it, and counts the rejection.
     func turnsAway(_ peer: IPAddress?) -> Bool {
         let isAccepted = self.settings.acceptFrom.isEmpty || self.settings.acceptFrom.contains(peer)
         guard !isAccepted || self.settings.bans?.turnsAway(peer) == true else { return false }
@@ -61,7 +63,7 @@ extension LoopListener {
         return true
     }
 
-    /// A listener for the node's own requests: the router decides alone, without the limits, proofs and error pages of this one.
+    /// Returns a copy for subrequests with the given router and no limits, authentication or error pages.
     func copy(with router: Router) -> LoopListener {
         var settings = self.settings
         settings.router = router
@@ -75,15 +77,14 @@ extension LoopListener {
         return LoopListener(settings)
     }
 
-    /// Takes the maps of its settings over; `budget`: That of its event loop.
+    /// Instantiates the settings' maps with the event loop's scan budget.
     func takeMaps(budget: ScanBudget) {
         self.maps = self.settings.maps.map { LoopMaps($0, budget: budget) }
     }
 
-    /// Checks which authorities the present settings trust: connections that were made under other rules end with their next
-    /// answer.
+    /// Drains existing connections if the trusted client CAs have changed.
     ///
-    /// Where no certificates are required any more, connections may stay.
+    /// They may stay if client certificates are no longer required.
     func renewTrust() {
         let present = self.settings.tls?.clientTrust
         guard present != self.trust else { return }

@@ -8,47 +8,55 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Systemd
 
-/// A listener of the running node: its socket, and what accepts from it.
+/// A running listener: its socket and acceptor.
 struct OpenListener: Sendable {
     var name: String
-    /// The listener as configured, but for its name.
+    /// The listener's configuration.
+    ///
+    /// Use ``name`` for its name.
     var configured: Listener
     var isInherited: Bool
     /// The address it is bound to, with the port that the kernel chose.
     var address: SocketAddress
-    /// What its connections use for TLS; shared by all sockets of one listener.
+    /// The TLS settings, shared by all sockets of one listener.
     var tls: ListenerTLS?
     var routes: ListenerRoutes
-    /// The limits on its connections and requests; shared by all sockets of one listener as well.
+    /// The connection and request limits, shared by all sockets of one listener.
     var slots: ListenerSlots
-    /// Accepts its connections; nil once it was told to stop.
+    /// Nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
-    /// The listener on all event loops.
+    /// One dispatcher per event loop.
     var entrances: [Entrance] = []
-    /// Receive the packets of HTTP/3; only the first socket of a listener has any.
+    /// The HTTP/3 acceptors.
+    ///
+    /// Only a listener's first socket has any.
     var quic: [QUICAcceptor] = []
 
-    /// Takes no more connections; `settle`: Goes through all event loops once.
+    /// Stops accepting connections.
+    ///
+    /// `settle` waits for every event loop to run once.
     func close(settle: () async -> Void) async {
         for acceptor in self.quic { await acceptor.close() }
         await self.acceptor?.close(settle: settle)
     }
 }
 
-/// A listener whose socket is open and from which nobody accepts yet.
+/// A listener whose socket is bound but not yet accepting.
 struct BoundListener: Sendable {
     var listener: Listener
     var socket: ListeningSocket
     var settings: ListenerSettings
-    /// The ports of HTTP/3; those that the node has opened close when nothing refers to them.
+    /// The HTTP/3 sockets.
+    ///
+    /// Those opened by this node close when they are deallocated.
     var quic: [QUICSockets] = []
 }
 
 extension ProxyServer {
-    /// Opens a listener's sockets: those that systemd passed under its name, or else the one of its address.
+    /// Adopts the listener's sockets from systemd, or else binds its address.
     ///
-    /// `leaving`: Sockets that will be closed soon and may have the address until then. Throws ``ListeningSocket/Failure``, or
-    /// what is wrong with a route; nothing is left open then.
+    /// `retiring` sockets may still hold the address. Throws ``ListeningSocket/Failure`` or a route error, leaving
+    /// nothing open.
     func bind(_ listener: Listener, beside leaving: LeavingSockets = LeavingSockets()) throws -> [BoundListener] {
         var bound: [BoundListener] = []
         let tls = try listener.tls.map { try ListenerTLS($0, issued: self.issued) }
@@ -84,9 +92,9 @@ extension ProxyServer {
         return bound
     }
 
-    /// Opens a listener's own socket, and those of HTTP/3 on the same port.
+    /// Opens a listener's socket, and its HTTP/3 sockets on the same port.
     ///
-    /// `attempts`: A port that the kernel has chosen for TCP may be taken for UDP; so often another is tried.
+    /// An ephemeral TCP port may be in use for UDP, so up to `attempts` other ports are tried.
     private func openSockets(
         of listener: Listener,
         at address: Endpoint,
@@ -125,7 +133,7 @@ extension ProxyServer {
         }
     }
 
-    /// Accepts from a listener's socket; closes the socket when that cannot begin.
+    /// Starts accepting on a bound socket, and closes it on failure.
     func open(_ bound: BoundListener) async throws -> OpenListener {
         let text = Endpoint(bound.socket.localAddress).text
         do {
@@ -134,7 +142,7 @@ extension ProxyServer {
             let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
             self.logger.notice("listening", metadata: metadata)
             if bound.socket.isAhead {
-                self.logger.warning("the host does not have this address; clients come once it has", metadata: metadata)
+                self.logger.warning("listen address is not assigned to this host yet", metadata: metadata)
             }
             return OpenListener(
                 name: bound.listener.name,
@@ -186,7 +194,7 @@ extension ProxyServer {
 }
 
 extension InheritedSocket {
-    /// Whether systemd passed it for a listener: under the name that it asks for, and of its kind.
+    /// Whether the socket's name and type match a listener.
     func isFor(_ listener: Listener) -> Bool {
         self.name == listener.socket && self.kind == (listener.sessions == nil ? .stream : .datagram)
     }

@@ -2,7 +2,7 @@ import Routing
 
 /// The requests that each of a listener's routes has matched on one event loop.
 struct RouteCounts {
-    /// By group and route, as far as there were any.
+    /// The counts by group and route, grown on demand.
     private var counts: [[UInt64]] = []
 
     mutating func count(_ place: RoutePlace) {
@@ -11,7 +11,7 @@ struct RouteCounts {
         self.counts[place.group][place.index] &+= 1
     }
 
-    /// Forgets the counts of groups that have been compiled again, or whose routes have other numbers, by which reports know them.
+    /// Resets the counts of groups that were recompiled or renumbered, since reports identify routes by number.
     mutating func replace(_ old: ListenerRoutes, by new: ListenerRoutes) {
         self.counts.removeLast(max(0, self.counts.count - new.layout.starts.count))
         for group in self.counts.indices
@@ -22,7 +22,7 @@ struct RouteCounts {
         }
     }
 
-    /// By the index among all routes.
+    /// Returns the counts indexed by position among all routes.
     func all(of routes: ListenerRoutes) -> [UInt64] {
         var all: [UInt64] = []
         for (start, counts) in zip(routes.layout.starts, self.counts) where !counts.isEmpty {

@@ -3,14 +3,13 @@ import Glibc
 import NIOCore
 import Synchronization
 
-/// Accepts the connections of a socket of this node's own on one event loop and deals them out to all loops in turn.
+/// Accepts connections on one event loop and distributes them round-robin to all loops.
 ///
-/// Only one loop accepts: otherwise all would be woken for every connection and all but one find nothing, and the load would be
-/// on those that the kernel happens to wake first.
+/// A single accepting loop avoids the thundering herd and the uneven load that it causes.
 ///
-/// Confined to that event loop, except where a comment says otherwise.
+/// Confined to that event loop, unless noted otherwise.
 final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendable {
-    /// The pause between two attempts while nothing can be accepted.
+    /// The delay before retrying after resource exhaustion.
     private static let pauseTime = TimeAmount.milliseconds(100)
 
     let socket: ListeningSocket
@@ -19,7 +18,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     private let entrances: [Entrance]
     private let alarm: AcceptAlarm
     private var next = 0
-    /// Whether the kernel reports new connections.
+    /// Whether the socket is registered with epoll.
     private var isWatching = false
     private var isClosed = false
     private let broken = Atomic(false)
@@ -38,15 +37,9 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.alarm = alarm
     }
 
-    /// Begins to accept; the socket belongs to the acceptor from then on.
+    /// Starts accepting on the event loop of `first`, and takes ownership of the socket.
     ///
-    /// - Parameters:
-    ///   - socket: A socket that listens.
-    ///   - first: Where it accepts.
-    ///   - entrances: The listener on all event loops.
-    ///   - alarm: Logs failures.
-    /// - Returns: The acceptor.
-    /// - Throws: `IOError` when the socket cannot be watched; what the event loop throws when it has ended.
+    /// Throws `IOError` if the socket cannot be registered, or the event loop's error if it has shut down.
     static func start(
         _ socket: ListeningSocket,
         on first: Entrance,
@@ -70,24 +63,26 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         return acceptor
     }
 
-    /// Whether the socket is of no use any more; from any thread.
+    /// Whether the socket has failed permanently.
+    ///
+    /// Readable from any thread.
     var isBroken: Bool { self.broken.load(ordering: .relaxed) }
 
     // MARK: Accepting
 
-    /// The most connections that are accepted in one iteration of the event loop, so that the others need not wait long.
+    /// The limit on accepts per event loop iteration, so that established connections are not delayed.
     private static let acceptsMax = 32
-    /// Where it is unknown how many connections wait, one is accepted for so many events of the iteration.
+    /// If the backlog length is unknown, one connection is accepted per this many events in the iteration.
     private static let eventsPerAccept = 8
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.isWatching else { return }
-        // Asking is cheaper than an attempt that finds no connection, which costs as much as a tenth of a short request.
+        // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
         let waiting = StreamSocket.waitingConnections(in: self.socket.descriptor)
         self.accept(atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.acceptsMax))
     }
 
-    /// Takes connections as long as there are any, and room for them.
+    /// Accepts up to `count` connections, within the connection limit.
     private func accept(atMost count: Int) {
         let slots = self.listener.settings.slots.connections
         for _ in 0..<count where !self.isBroken {
@@ -128,12 +123,12 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
             self.unwatch()
             self.loop.scheduleTask(in: Self.pauseTime) { self.watchAgain() }
         default:
-            // A client that disconnects before it is accepted is no failure.
+            // A client that disconnects before it is accepted is not an error.
             break
         }
     }
 
-    /// Lets the kernel keep connections until one of the listener's has ended.
+    /// Leaves new connections in the kernel's backlog until a slot is free.
     private func waitForRoom(in slots: ConnectionSlots) {
         self.unwatch()
         slots.whenRoom { self.loop.execute { self.watchAgain() } }
@@ -153,16 +148,16 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     private func watchAgain() {
         guard !self.isClosed, !self.isBroken else { return }
-        // Watching may fail for want of memory, so it is tried again in a while.
+        // Registration can fail for lack of memory, so retry later.
         if !self.watch() { self.loop.scheduleTask(in: Self.pauseTime) { self.watchAgain() } }
     }
 
-    // MARK: The end, from any thread
+    // MARK: Shutdown (any thread)
 
-    /// Takes all connections that wait in the socket, which would be reset otherwise, and closes it; removes a Unix socket's file.
+    /// Accepts the backlog, which would otherwise be reset, then closes the socket and removes a Unix socket's file.
     func close(settle: () async -> Void) async {
         try? await self.loop.submit { self.closeSocket() }.get()
-        // What was accepted may still be on its way to its event loop.
+        // Accepted connections may not have reached their event loops yet.
         await settle()
     }
 
@@ -170,7 +165,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         guard !self.isClosed else { return }
         self.isClosed = true
         if !self.isBroken {
-            // Otherwise clients that connect without a pause would never let the queue become empty.
+            // Otherwise a steady stream of clients would keep the backlog from emptying.
             self.socket.keepOutNewConnections()
             self.accept(atMost: 2 * Int(ListeningSocket.backlog))
         }

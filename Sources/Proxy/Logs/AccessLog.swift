@@ -1,25 +1,25 @@
 package import ApusConfiguration
 package import Logs
 
-/// An access log of the configuration: its destination and the form of its lines.
+/// A configured access log: its destination and format.
 final class AccessLog: Sendable {
-    /// Bytes that may wait to be written: about a second of a busy node.
+    /// The write queue limit: about one second of output on a busy node.
     private static let waitingBytesMax = 64 << 20
 
     let place: Configuration.Log.AccessDestination
     let format: Configuration.Log.AccessFormat
     let output: LogOutput
-    /// Nil for lines of JSON.
+    /// Nil for the JSON format.
     let template: AccessTemplate?
-    /// Whether URLs are written as ``ShownURL`` has them, and not as they were sent.
+    /// Whether secrets in URLs are redacted by ``ShownURL``.
     let redacts: Bool
-    /// The most bytes of a line, its line feed included.
+    /// The maximum line length in bytes, including the line feed.
     let lineMax: Int
     private let messageMax: Int?
 
-    /// The log of a configuration; nil where it has none.
+    /// Returns nil if access logging is off.
     ///
-    /// `former`: The log before it, whose output is used again where the destination is the same.
+    /// The previous log's output is reused if the destination is unchanged.
     init?(_ log: Configuration.Log, former: AccessLog? = nil, counts: LogCounts) {
         let place: LogOutput.Place
         switch log.access {
@@ -43,7 +43,7 @@ final class AccessLog: Sendable {
             }
     }
 
-    /// Whether a configuration wants the same.
+    /// Whether a configuration specifies this same log.
     func isFor(_ log: Configuration.Log) -> Bool {
         self.place == log.access && self.format == log.accessFormat && self.redacts == log.redactsAccess
             && self.messageMax == log.messageMax
@@ -51,9 +51,9 @@ final class AccessLog: Sendable {
 }
 
 extension SyslogServer {
-    /// The server that a configuration names.
+    /// Creates the server from its configuration.
     ///
-    /// - Parameter syslog: Its section.
+    /// - Parameter syslog: The syslog settings.
     package init(_ syslog: Configuration.Syslog) {
         let address: Address =
             switch (syslog.address, syslog.transport) {

@@ -3,11 +3,11 @@ import Backends
 import Routing
 import Tracing
 
-/// How an exchange, a connection or a session went: the values for templates of the access log.
+/// The result of an exchange, TCP connection or UDP session, as values for access log templates.
 struct AccessOutcome {
-    /// Who the client has proven to be; empty where that is not known.
+    /// The authenticated user, or empty.
     var user = ""
-    /// 0 where there was no answer.
+    /// The response status, or 0 if there was no response.
     var status = 0
     var callStatus: Int?
     var pool: LoopPool?
@@ -21,13 +21,13 @@ struct AccessOutcome {
     var retries = 0
     var bytes: (in: UInt64, out: UInt64) = (0, 0)
     var datagrams: (in: Int, out: Int)?
-    // Nanoseconds since the beginning; nil for what did not happen.
+    // Nanoseconds since the start, or nil if the event did not occur.
     var sent: UInt64?
     var answered: UInt64?
     var connected: UInt64?
     var total: UInt64 = 0
 
-    /// The text of a value; nil when it has none.
+    /// Formats a value, or returns nil if it is absent.
     func text(_ value: Template.LogValue) -> String? {
         switch value {
         case .user: self.user.isEmpty ? nil : self.user
@@ -50,7 +50,7 @@ struct AccessOutcome {
         case .answeredTime: self.answered.map(Self.milliseconds)
         case .connectedTime: self.connected.map(Self.milliseconds)
         case .totalTime: Self.milliseconds(self.total)
-        // A thousandth of the time, in milliseconds, has the digits of the whole in seconds.
+        // Dividing by 1,000 lets the millisecond formatter produce seconds.
         case .sentSeconds: self.sent.map { Self.milliseconds($0 / 1_000) }
         case .answeredSeconds: self.answered.map { Self.milliseconds($0 / 1_000) }
         case .totalSeconds: Self.milliseconds(self.total / 1_000)

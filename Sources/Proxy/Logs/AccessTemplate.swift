@@ -3,37 +3,36 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A line of the access log by a template of the configuration.
+/// A compiled access log template.
 ///
-/// A request's head is gone when its answer ends. So the values that the line has of it are stored in a buffer of the exchange,
-/// each behind its length, in a fixed order. The other values are known at the end, when the line is written.
+/// The request head is released before the line is written, so its values are captured in a per-exchange buffer,
+/// length-prefixed and in a fixed order. All other values are read at the end.
 struct AccessTemplate: Sendable {
     private enum Part: Sendable {
         case text([UInt8])
-        /// A stored value, by its index.
+        /// The index of a captured value.
         case kept(Int, fallback: [UInt8])
         case known(Template.LogValue, fallback: [UInt8])
     }
 
-    /// A value that is stored until the line is written.
+    /// A value that is captured before the line is written.
     private enum Kept: Sendable {
         case value(Template.Value)
         case logged(Template.LogValue)
     }
 
     private let parts: [Part]
-    /// Stored values that every client has.
+    /// The values captured for every client.
     private let ofClient: [Kept]
-    /// Stored values that come from a request, or from the beginning of a stream.
+    /// The values captured from a request or from the start of a TCP stream.
     private let ofRequest: [Kept]
-    /// Whether the line is JSON, whose strings have escapes of their own.
+    /// Whether values need JSON escaping.
     private let isJSON: Bool
-    /// Whether URLs are written as ``ShownURL`` has them, and not as they were sent.
+    /// Whether secrets in URLs are redacted by ``ShownURL``.
     private let redacts: Bool
-    /// Whether systemd may read the lines, which takes `<0>` at the beginning of one for its priority.
+    /// Whether journald may read the lines, which treats a leading `<0>` as a priority.
     private let mayHavePriority: Bool
 
-    /// `isForOutput`: Whether lines go to standard output.
     init(_ template: Template, redacts: Bool = true, isForOutput: Bool = false) {
         self.redacts = redacts
         self.mayHavePriority = isForOutput
@@ -75,9 +74,9 @@ struct AccessTemplate: Sendable {
         (self.ofClient, self.ofRequest) = (ofClient, ofRequest)
     }
 
-    // MARK: The beginning
+    // MARK: Capturing values
 
-    /// Stores what is known of the client.
+    /// Captures the connection-level values.
     func begin(
         _ line: inout ByteBuffer,
         time: String,
@@ -97,7 +96,7 @@ struct AccessTemplate: Sendable {
         }
     }
 
-    /// Stores what the request's head tells.
+    /// Captures the values from the request head.
     func describe(_ line: inout ByteBuffer, _ request: RequestView, version: StaticString, requestID: String) {
         let (head, bytes) = (request.parser.request, request.bytes)
         let values = TemplateValues(request: request, requestID: requestID)
@@ -129,7 +128,7 @@ struct AccessTemplate: Sendable {
         }
     }
 
-    /// Stores anew what may depend on who the client is: header fields, and what maps have for them.
+    /// Captures header and map values again after authentication, since they may depend on the identity.
     func describeAgain(_ line: inout ByteBuffer, _ request: RequestView) {
         let values = TemplateValues(request: request)
         var kept = line
@@ -137,7 +136,7 @@ struct AccessTemplate: Sendable {
         for value in self.ofClient + self.ofRequest {
             let former = kept.readLengthPrefixedSlice(as: UInt32.self) ?? ByteBuffer()
             switch value {
-            // It is a URL, which was written without its secrets, and no identity.
+            // The referer is already redacted and is not an identity header.
             case .value(.header("referer")): former.withUnsafeReadableBytes { Self.keep($0, in: &line) }
             case .value(let value) where value.mayBeProven:
                 values.with(value) { text, _ in Self.keep(text, in: &line) }
@@ -146,7 +145,7 @@ struct AccessTemplate: Sendable {
         }
     }
 
-    /// Stores what the beginning of a stream tells; of UDP nothing is known.
+    /// Captures the values of a TCP stream or UDP session.
     func describe(_ line: inout ByteBuffer, version: StaticString, serverName: String?) {
         for value in self.ofRequest {
             switch value {
@@ -165,7 +164,7 @@ struct AccessTemplate: Sendable {
         }
     }
 
-    /// Stores what a closure writes behind its length.
+    /// Appends a closure's output with a length prefix.
     private static func keep(in line: inout ByteBuffer, _ write: (inout ByteBuffer) -> Void) {
         let start = line.writerIndex
         line.writeInteger(UInt32(0))
@@ -184,13 +183,13 @@ struct AccessTemplate: Sendable {
         if let bytes { line.writeBytes(bytes) }
     }
 
-    // MARK: The end
+    // MARK: Writing the line
 
-    /// Writes the line in `lineMax` bytes at most; `kept` has the stored values.
+    /// Writes the line from the captured values and the outcome, truncating it to the maximum length.
     func finish(_ kept: ByteBuffer, _ outcome: AccessOutcome, lineMax: Int = .max, into output: inout [UInt8]) {
         var rest = kept
         var values: [ByteBuffer] = []
-        // For a request that was refused unread only the client's values are stored.
+        // A request that was rejected unparsed has only the client values.
         while let length = rest.readInteger(as: UInt32.self), let value = rest.readSlice(length: Int(length)) {
             values.append(value)
         }
@@ -203,7 +202,7 @@ struct AccessTemplate: Sendable {
         output += LongLine(line, values: self.places(values, outcome), isJSON: self.isJSON).shortened(to: lineMax)
     }
 
-    /// Writes a part of the line; returns whether that is a value of the request or of its answer.
+    /// Writes one template part, and returns whether it was a variable value.
     private func write(
         _ part: Part,
         _ values: [ByteBuffer],
@@ -220,7 +219,7 @@ struct AccessTemplate: Sendable {
             output += fallback
         case .known(let value, let fallback):
             if var text = outcome.text(value) {
-                // Readers of the common formats take a space for the end of the name.
+                // Common Log Format parsers treat a space as the end of the user name.
                 let isWord = value == .user && !self.isJSON
                 text.withUTF8 { self.write(UnsafeRawBufferPointer($0), isWord: isWord, to: &output) }
                 return true
@@ -230,14 +229,14 @@ struct AccessTemplate: Sendable {
         return false
     }
 
-    /// Where the line has values, which may be shortened.
+    /// Returns the ranges of the values that may be truncated.
     private func places(_ values: [ByteBuffer], _ outcome: AccessOutcome) -> [Range<Int>] {
         var line: [UInt8] = []
         return self.parts.compactMap { part in
             let start = line.count
             guard self.write(part, values, outcome, to: &line) else { return nil }
             guard self.isFirstLine(part) else { return start..<line.count }
-            // The protocol at its end stays, since readers take the line apart at its spaces.
+            // Keep the trailing protocol, since parsers split the request line at spaces.
             return start..<(line.lastIndex(of: UInt8(ascii: " ")) ?? line.count)
         }
     }
@@ -249,7 +248,7 @@ struct AccessTemplate: Sendable {
         return true
     }
 
-    /// Writes a value so that it ends neither the line nor its column; `isWord`: whether a space would end that.
+    /// Writes a value, escaped so that it cannot end the line or its column.
     private func write(_ bytes: UnsafeRawBufferPointer, isWord: Bool = false, to output: inout [UInt8]) {
         if isWord, let space = bytes.firstIndex(of: UInt8(ascii: " ")) {
             self.write(UnsafeRawBufferPointer(rebasing: bytes[..<space]), to: &output)
@@ -273,10 +272,10 @@ struct AccessTemplate: Sendable {
 }
 
 extension Template.Value {
-    /// Whether it may have something of a field that says who the client is.
+    /// Whether the value may derive from an identity header.
     fileprivate var mayBeProven: Bool {
         switch self {
-        // What is shown of its URL was decided before.
+        // The referer has already been redacted.
         case .header("referer"): false
         case .header, .map: true
         default: false

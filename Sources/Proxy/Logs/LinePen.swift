@@ -1,8 +1,6 @@
 import NIOCore
 
-/// Writes short pieces one after another into memory that has room for all of them.
-///
-/// So the buffer's capacity is checked once for all numbers of a line.
+/// Appends short strings and numbers to preallocated memory, so that capacity is checked only once.
 struct LinePen {
     private let start: UnsafeMutableRawPointer
     private var end: UnsafeMutableRawPointer
@@ -19,7 +17,7 @@ struct LinePen {
         self.end += text.utf8CodeUnitCount
     }
 
-    /// Writes a number, of 20 digits at most.
+    /// Writes a number in at most 20 digits.
     mutating func write(_ number: UInt64) {
         var length = 1
         var rest = number
@@ -37,7 +35,7 @@ struct LinePen {
         self.end += length
     }
 
-    /// Writes nanoseconds as milliseconds with three decimals, of 18 bytes at most.
+    /// Writes nanoseconds as milliseconds with three decimals, in at most 18 bytes.
     mutating func write(milliseconds nanoseconds: UInt64) {
         let microseconds = nanoseconds / 1_000
         self.write(microseconds / 1_000)
@@ -48,7 +46,7 @@ struct LinePen {
 }
 
 extension ByteBuffer {
-    /// Writes pieces of `room` bytes at most.
+    /// Calls `body` with a writer that may append up to `maxLength` bytes.
     @inline(__always)
     mutating func write(room: Int, _ body: (inout LinePen) -> Void) {
         self.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { place in
@@ -60,9 +58,9 @@ extension ByteBuffer {
         }
     }
 
-    /// Appends text for the inside of a JSON string.
+    /// Appends bytes escaped for a JSON string.
     ///
-    /// Bytes beyond ASCII, which may be no UTF-8, are written as U+00xx, and so are control characters.
+    /// Control characters and non-ASCII bytes, which may be invalid UTF-8, are written as U+00xx.
     mutating func writeEscaped(_ text: UnsafeRawBufferPointer) {
         var rest = text
         while true {
@@ -80,15 +78,15 @@ extension ByteBuffer {
     }
 }
 
-/// Escapes for bytes that cannot be written to a line as they are.
+/// Escape sequences for log output.
 enum EscapedByte {
-    /// As JSON has it.
+    /// Returns the JSON escape.
     static func json(_ byte: UInt8) -> [UInt8] {
         if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { return [UInt8(ascii: "\\"), byte] }
         return Array("\\u00".utf8) + self.digits(byte)
     }
 
-    /// As Apache and nginx have it in their logs.
+    /// Returns the hex escape used in Apache and nginx logs.
     static func text(_ byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.digits(byte) }
 
     private static func digits(_ byte: UInt8) -> [UInt8] {
@@ -97,11 +95,10 @@ enum EscapedByte {
 }
 
 extension UnsafeRawBufferPointer {
-    /// How many bytes at the beginning need no escape in a string of JSON: printable ASCII but quotes and backslashes.
+    /// The number of leading bytes that need no JSON escaping: printable ASCII except quotes and backslashes.
     var plainPrefix: Int {
         var offset = 0
-        // Eight bytes at a time. A plain byte may be taken for a special one here, which only costs a closer look; no special one
-        // is missed.
+        // Check eight bytes at a time. False positives only fall back to the byte loop; there are no false negatives.
         while offset + 8 <= self.count {
             let word = self.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
             guard !Self.hasSpecial(word) else { break }

@@ -1,21 +1,21 @@
 import Base
 
-/// A line of the access log that is longer than its readers take: they would make another message of the rest, or drop it.
+/// Truncates an access log line that its consumer would otherwise split or drop.
 ///
-/// Its longest values are shortened, so that all fields and all quotes stay.
+/// The longest values are shortened, so that all fields and quotes are preserved.
 struct LongLine {
     /// The line with the line feed at its end.
     private let line: [UInt8]
-    /// Where values stand in it, escaped, in their order.
+    /// The ordered ranges of the escaped values.
     private let values: [Range<Int>]
-    /// What a shortened value ends with.
+    /// The suffix of a truncated value.
     ///
-    /// No client can send it: bytes beyond ASCII are always escaped one by one.
+    /// Clients cannot forge it, since non-ASCII bytes are always escaped individually.
     private let mark: [UInt8]
-    /// What an object of JSON says of itself besides; empty where the template decides on all members.
+    /// The field added to a truncated JSON object; empty for template lines.
     private let remark: [UInt8]
 
-    /// A line by a template, with the places of its values.
+    /// Wraps a template line with the ranges of its values.
     init(_ line: [UInt8], values: [Range<Int>], isJSON: Bool) {
         self.line = line
         self.values = values
@@ -23,7 +23,7 @@ struct LongLine {
         self.remark = []
     }
 
-    /// An object of JSON without spaces, whose values of text may be shortened.
+    /// Wraps a compact JSON object, whose string values may be truncated.
     init(object line: [UInt8]) {
         self.line = line
         self.mark = Array("\\u2026".utf8)
@@ -39,7 +39,7 @@ struct LongLine {
         self.values = values
     }
 
-    /// The line in `sizeMax` bytes at most.
+    /// Returns the line truncated to the given number of bytes.
     func shortened(to sizeMax: Int) -> [UInt8] {
         let lengths = self.values.map(\.count)
         let others = self.line.count - lengths.reduce(0, +) + self.remark.count
@@ -55,18 +55,18 @@ struct LongLine {
         output += self.line[offset...]
         if !self.remark.isEmpty { output.insert(contentsOf: self.remark, at: output.count - "}\n".utf8.count) }
         guard output.count > sizeMax else { return output }
-        // The template's own text, which may be any UTF-8, is too long.
+        // The template's literal text is itself too long; cut it at a UTF-8 boundary.
         var end = max(0, sizeMax - self.mark.count - 1)
         while end > 0, output[end] & 0xC0 == 0x80 { end -= 1 }
         return output[..<end] + self.mark + [UInt8(ascii: "\n")]
     }
 
-    /// The beginning of a value with the mark behind it, without a part of an escape or of a character.
+    /// Truncates a value and appends the ellipsis, without splitting an escape or a character.
     private func beginning(of value: ArraySlice<UInt8>, sizeMax: Int) -> ArraySlice<UInt8> {
         let last = value.startIndex + sizeMax - self.mark.count
         var (end, next, continued) = (value.startIndex, value.startIndex, 0)
         while next <= last {
-            // A character has three such bytes at most; more of them are no text.
+            // Valid UTF-8 has at most three consecutive continuation bytes.
             continued = Self.isContinuation(value[next...]) ? continued + 1 : 0
             if continued == 0 || continued > 3 { end = next }
             next += Self.unit(value[next...])
@@ -84,7 +84,7 @@ struct LongLine {
         }
     }
 
-    /// Whether an escape stands for a byte in the middle of a character of UTF-8, `80` to `bf`.
+    /// Whether an escape encodes a UTF-8 continuation byte (`80` to `bf`).
     private static func isContinuation(_ text: ArraySlice<UInt8>) -> Bool {
         let length = self.unit(text)
         guard length > 2 else { return false }

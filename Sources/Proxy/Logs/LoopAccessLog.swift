@@ -7,18 +7,18 @@ import NIOCore
 import Routing
 import Tracing
 
-/// The access log as one event loop writes it: lines into a buffer that goes to the log's thread when it is full or old.
+/// One event loop's access log buffer, which is passed to the log thread when it is full or on a timer.
 ///
-/// Lines are JSON unless the configuration has a template. Confined to its event loop.
+/// Lines are JSON unless a template is configured. Confined to its event loop.
 final class LoopAccessLog: @unchecked Sendable {
-    /// Bytes gathered before they are handed over.
+    /// The number of buffered bytes that triggers a flush.
     private static let batchSize = 32_768
 
     let log: AccessLog
     private let template: AccessTemplate?
     private var batch: [UInt8] = []
     private var clock = WallClock()
-    /// Whether another log has taken its place, and only exchanges that began before still write here.
+    /// Whether a reload has replaced this log, so that only earlier exchanges still write to it.
     private var isRetired = false
 
     init(_ log: AccessLog) {
@@ -72,9 +72,9 @@ final class LoopAccessLog: @unchecked Sendable {
         )
     }
 
-    /// Writes what the request's head tells, while it is there; a request that was refused has none.
+    /// Writes the values from the request head while it is available.
     ///
-    /// `version`: Nil for the one in the head. `requestID`: The one that the route made; nil where it made none, and the client's own serves.
+    /// A nil `version` uses the head's. A nil `requestID` uses the client's `X-Request-ID`.
     func describe(
         _ line: inout ByteBuffer,
         _ request: RequestView,
@@ -114,7 +114,7 @@ final class LoopAccessLog: @unchecked Sendable {
         }
     }
 
-    /// Writes anew what may depend on who the client is, which is known only now.
+    /// Rewrites the values that may depend on the authenticated identity.
     func describeAgain(_ line: inout ByteBuffer, _ request: RequestView) {
         self.template?.describeAgain(&line, request)
     }
@@ -134,7 +134,7 @@ final class LoopAccessLog: @unchecked Sendable {
         line.writeStaticString("\"")
     }
 
-    /// Writes how the exchange went and hands the line over.
+    /// Completes the line with the exchange's result and appends it to the batch.
     func end(
         _ line: inout ByteBuffer,
         record: ExchangeRecord,
@@ -193,7 +193,9 @@ final class LoopAccessLog: @unchecked Sendable {
         self.append(line)
     }
 
-    /// Writes the last keys of a line, which are numbers; `total`: How long the exchange took, in nanoseconds.
+    /// Writes the numeric fields that end a line.
+    ///
+    /// `total` is the duration in nanoseconds.
     private static func write(
         _ record: ExchangeRecord,
         requestBytes: UInt64,
@@ -251,9 +253,9 @@ final class LoopAccessLog: @unchecked Sendable {
 
     // MARK: Whole lines
 
-    /// Writes a line without a request by the template; false where lines are JSON.
+    /// Writes a TCP or UDP line from the template, or returns false if the format is JSON.
     ///
-    /// `line`: What ``begin(_:client:listener:tls:)`` kept.
+    /// `line` holds the values captured by ``begin(_:client:listener:tls:)``.
     func write(
         _ line: inout ByteBuffer,
         version: StaticString,
@@ -271,7 +273,7 @@ final class LoopAccessLog: @unchecked Sendable {
         self.lineAppended()
     }
 
-    /// Gathers a whole line.
+    /// Appends a complete line to the batch.
     func append(_ line: ByteBuffer) {
         if self.batch.capacity < Self.batchSize { self.batch.reserveCapacity(Self.batchSize + 2_048) }
         if line.readableBytes <= self.log.lineMax {
@@ -286,7 +288,7 @@ final class LoopAccessLog: @unchecked Sendable {
         if self.batch.count >= Self.batchSize || self.isRetired { self.flush() }
     }
 
-    /// Hands over what is gathered.
+    /// Passes the batch to the log thread.
     func flush() {
         guard !self.batch.isEmpty else { return }
         if self.batch.count >= Self.batchSize / 2 {
@@ -299,7 +301,7 @@ final class LoopAccessLog: @unchecked Sendable {
         }
     }
 
-    /// Hands lines over at once from now on, since ``flush()`` is not called any more.
+    /// Flushes each line immediately from now on, since ``flush()`` is no longer called periodically.
     func retire() {
         self.isRetired = true
         self.flush()
@@ -307,7 +309,9 @@ final class LoopAccessLog: @unchecked Sendable {
 }
 
 extension RequestView {
-    /// The value of a request's field as it was sent; `name` is in lower case.
+    /// Returns a header's raw value.
+    ///
+    /// `name` must be lowercase.
     func field(_ name: StaticString) -> UnsafeRawBufferPointer? {
         let lowercase = UnsafeRawBufferPointer(name)
         return self.parser.firstField(named: lowercase, in: self.bytes).map {

@@ -5,16 +5,15 @@ import NIOConcurrencyHelpers
 import NIOCore
 
 struct AccessLogs {
-    /// The log of the configuration in force; nil for none.
+    /// The log of the current configuration, if any.
     var present: AccessLog?
-    /// The logs before it, as long as exchanges that began then may write there.
+    /// Replaced logs that earlier exchanges may still write to.
     var former: [AccessLog] = []
-    /// The problem of the present log that was last reported.
     var toldTrouble: String?
-    /// How many bytes had been dropped when that was last reported, and when that was.
+    /// The dropped byte count at the last warning, and its time.
     var toldLoss: (bytes: UInt64, time: ContinuousClock.Instant)?
 
-    /// Forgets the former ones that nobody writes to any more, which closes them.
+    /// Releases the replaced logs that are no longer in use, which closes them.
     mutating func forgetUnused() {
         for index in self.former.indices.reversed() where isKnownUniquelyReferenced(&self.former[index]) {
             self.former.remove(at: index)
@@ -22,7 +21,7 @@ struct AccessLogs {
     }
 }
 
-/// The access log that a new configuration asks for cannot be written.
+/// A new configuration's access log cannot be opened.
 struct AccessLogFailure: Error, CustomStringConvertible {
     let reason: String
 
@@ -30,14 +29,13 @@ struct AccessLogFailure: Error, CustomStringConvertible {
 }
 
 extension ProxyServer {
-    /// The time between two log lines about dropped ones.
     private static let lossInterval = Duration.seconds(10)
 
-    /// Opens the access log that a new configuration asks for.
+    /// Opens a new configuration's access log.
     ///
-    /// - Parameter configuration: The new one.
-    /// - Returns: What puts the log into effect.
-    /// - Throws: Why it cannot be opened; the present one stays.
+    /// - Parameter configuration: The new configuration.
+    /// - Returns: A closure that switches to the log.
+    /// - Throws: An error if the log cannot be opened, in which case the current one stays in use.
     package func openAccessLog(for configuration: Configuration) async throws -> @Sendable () async -> Void {
         let present = self.accessLogs.withLockedValue { $0.present }
         if let present, present.isFor(configuration.log) { return {} }
@@ -56,12 +54,14 @@ extension ProxyServer {
         for worker in self.workers { try? await worker.eventLoop.submit { worker.use(log) }.get() }
     }
 
-    /// Lets go of the access log's file, which may have been rotated; returns before a new one is opened.
+    /// Reopens the access log file asynchronously, for log rotation.
     package func reopenAccessLog() {
         self.accessLogs.withLockedValue { $0.present }?.output.reopen()
     }
 
-    /// Hands over what is gathered of the access log, so that it is never much older than the interval of the calls.
+    /// Flushes every event loop's buffered lines.
+    ///
+    /// Call it periodically to bound their delay.
     package func flushAccessLogs() {
         guard self.accessLogs.withLockedValue({ $0.present != nil }) else { return }
         for worker in self.workers {
@@ -69,7 +69,9 @@ extension ProxyServer {
         }
     }
 
-    /// Tells an operator what has become wrong with the access log, and how much of it was lost; to be called now and then.
+    /// Logs access log write errors and dropped lines.
+    ///
+    /// Call it periodically.
     package func reviewAccessLog() { self.reviewAccessLog(isEnd: false) }
 
     private func reviewAccessLog(isEnd: Bool) {
@@ -85,19 +87,19 @@ extension ProxyServer {
             return (trouble, trouble != logs.toldTrouble, lost)
         }
         if isNews, let trouble {
-            self.logger.error("the access log has trouble", metadata: ["reason": "\(trouble)"])
+            self.logger.error("cannot write access log", metadata: ["reason": "\(trouble)"])
         } else if isNews {
-            self.logger.notice("the access log is written again")
+            self.logger.notice("access log recovered")
         }
         if lost > 0 {
             self.logger.warning(
-                "lines of the access log were dropped, since they could not be written in time",
+                "dropped access log lines that could not be written in time",
                 metadata: ["bytes": "\(lost)"]
             )
         }
     }
 
-    /// Writes the rest of all access logs.
+    /// Flushes and closes all access logs.
     func closeAccessLogs() async {
         let logs = self.accessLogs.withLockedValue { $0.former + [$0.present].compactMap(\.self) }
         for log in logs { await log.output.close() }

@@ -3,14 +3,14 @@ import Base
 import EventLoops
 import NIOCore
 
-/// How the event loops of a data plane begin.
+/// Creates the data plane's workers and their event loops.
 package struct LoopStart: Sendable {
     let workers: @Sendable (AccessLog?, AnswerBook, inout FastGenerator) throws -> [Worker]
 
-    /// So many event loops, each with a thread of its own, which ``ProxyServer/shutdown()`` ends.
+    /// Runs each event loop on a dedicated thread until ``ProxyServer/shutdown()``.
     ///
-    /// - Parameter count: How many.
-    /// - Returns: What begins them.
+    /// - Parameter count: The number of event loops.
+    /// - Returns: The factory.
     package static func threads(_ count: Int) -> Self {
         Self { log, answers, random in
             try Worker.start(count: count, log: log, answers: answers, random: &random)
@@ -19,9 +19,9 @@ package struct LoopStart: Sendable {
 }
 
 extension Worker {
-    /// Begins so many workers, each on an event loop of its own, which runs until it is shut down.
+    /// Starts `count` workers, each on its own event loop.
     ///
-    /// Throws `SystemFailure` when descriptors ran out; none is left then.
+    /// Throws `SystemFailure` if descriptors are exhausted, after stopping those already started.
     static func start(
         count: Int,
         log: AccessLog?,

@@ -8,9 +8,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// One event loop of the data plane with all that is used on it: without locks, and without changes of thread.
+/// One data plane event loop and its state, used without locks or thread hops.
 ///
-/// Confined to its event loop after `init`; code on other threads uses `eventLoop.execute`.
+/// Confined to its event loop after `init`; other threads must use `eventLoop.execute`.
 final class Worker: @unchecked Sendable {
     let index: Int
     let eventLoop: any EventLoop
@@ -24,18 +24,18 @@ final class Worker: @unchecked Sendable {
     let scanBudget = ScanBudget()
     var random: FastGenerator
     var buffers = BufferPool()
-    /// Buffers for the heads of answers, and for small bodies.
+    /// Buffers for response heads and small bodies.
     var answerBuffers = BufferRing()
     private(set) var pools: [LoopPool] = []
     private var poolsByShared: [ObjectIdentifier: LoopPool] = [:]
     private(set) var listeners: [LoopListener] = []
-    /// Where exchanges that begin now are logged; nil for nowhere.
+    /// The access log for new exchanges, if any.
     private(set) var accessLog: LoopAccessLog?
     let answers: AnswerBook
     let files = FilesOfTurn()
     let requests = LoopRequests()
     var spans = LoopSpans()
-    /// What the loop has to do with UDP; nil where there are no sockets, as in tests.
+    /// The loop's UDP state; nil in tests without real sockets.
     let datagrams: LoopDatagrams?
     var sockets: SocketLoop { self.realDatagrams.loop }
     var packets: PacketSender { self.realDatagrams.packets }
@@ -43,41 +43,39 @@ final class Worker: @unchecked Sendable {
         guard let datagrams = self.datagrams else { preconditionFailure("this worker has no sockets") }
         return datagrams
     }
-    /// Whether connections are to end: set when the node stops accepting.
+    /// Set when the node stops accepting, so that connections close.
     private(set) var isDraining = false
-    /// Whether the loop's connections were all closed at the end.
+    /// Whether shutdown has closed all connections.
     private(set) var isStopped = false
-    /// All client connections of HTTP/1.1 and all streams of other versions, newest first.
+    /// A linked list of all HTTP/1 client connections and all HTTP/2 and HTTP/3 streams, newest first.
     private var connections: ClientConnection?
-    /// Exchanges that serve no request now.
+    /// Idle exchange objects for reuse.
     private var spareExchanges: [Exchange] = []
-    /// All client connections whose requests are streams.
+    /// All HTTP/2 and HTTP/3 client connections.
     private var multiplexed: [ObjectIdentifier: any DownstreamParent] = [:]
     private(set) var connectionCount = 0
-    /// The limit on the node's client connections, and those that were turned away.
+    /// The node's client connection limit and this loop's rejection counts.
     var clients = ClientRoom()
-    /// Clients of HTTP/2 and HTTP/3 whose connections were ended for misuse.
+    /// HTTP/2 and HTTP/3 abuse that has not been logged yet.
     var abuses = AbuseNotes()
-    /// Clients that limits of tcp and udp listeners turned away.
+    /// TCP and UDP limit rejections that have not been logged yet.
     var refused = RefusedClients()
     /// The streams of tcp listeners.
     let streams = StreamList()
-    /// Exchanges and streams under way now.
+    /// The number of exchanges and streams in progress.
     var exchangeCount = 0
-    /// Connections to backends that are kept for a moment beyond the number that their pools keep.
+    /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
     var extraConnections = 0
-    /// Whether there may be one more of those: they take descriptors, of which clients need enough.
+    /// Whether another extra connection would leave enough descriptors for clients.
     var mayKeepExtra: Bool { self.extraConnections < self.clients.slots.room / self.loopCount }
-    /// Bytes of requests that are held: bodies that decide on routes, and copies for mirrors.
+    /// The request bytes buffered on this loop, such as for body routing and mirroring.
     var heldBytes = 0 { didSet { self.held.change(by: self.heldBytes - oldValue) } }
-    /// The same of all event loops together.
+    /// The total across all event loops.
     private(set) var held = HeldMemory()
-    /// The most such bytes; beyond that nothing more is mirrored, and requests whose route depends on more of the body are
-    /// answered 503.
+    /// Beyond this limit, mirroring stops and requests that need more buffering for routing get 503.
     private static let heldBytesMax = 64 << 20
-    /// Whether more may be held.
     var mayHold: Bool { self.heldBytes < Self.heldBytesMax }
-    /// Whether bodies may be gathered that could go on at once.
+    /// Whether bodies that could be streamed may be buffered.
     var mayGather: Bool { self.mayHold && self.held.hasRoom }
     private(set) lazy var compression = CompressionLane(eventLoop: self.eventLoop)
     private var peers: [Worker] = []
@@ -104,26 +102,26 @@ final class Worker: @unchecked Sendable {
         self.datagrams = datagrams
     }
 
-    /// Gives the loop all workers, in the order of their indices, since requests may wait on any of them.
+    /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
     func meet(_ peers: [Worker]) {
         self.peers = peers
         if let first = peers.first { self.held = first.held }
     }
 
-    /// Nanoseconds of the monotonic clock.
+    /// The monotonic time in nanoseconds.
     var now: UInt64 { self.monotonicClock.now }
 
-    /// Event loops of the node.
+    /// The number of event loops in the node.
     var loopCount: Int { max(1, self.peers.count) }
 
-    /// Client connections and sessions of UDP open now.
+    /// The number of open client connections and UDP sessions.
     var clientCount: Int { self.connectionCount + self.streams.count + (self.datagrams?.sessionCount ?? 0) }
 
-    /// Replaces pools, and the settings of all listeners, whose routes refer to pools by index.
+    /// Replaces the pools together with the listener settings, whose routes refer to pools by index.
     ///
-    /// A pool that is the same object goes on as it is; another of the same name takes over the counts and the waiting requests.
-    /// Exchanges finish on the pool they began on. `snapshots`: Those of the pools that are new. `settings`: By the listener's old
-    /// name.
+    /// An unchanged pool is kept. A replacement with the same name inherits the metrics and queued requests, while
+    /// active exchanges finish on the old pool. `snapshots` covers the new pools. `settings` is keyed by each
+    /// listener's old name.
     func apply(
         _ pools: ListPatch<PoolShared>,
         snapshots: [ObjectIdentifier: PoolSnapshot],
@@ -144,7 +142,7 @@ final class Worker: @unchecked Sendable {
         }
         if !patch.changes.isEmpty || patch.count != self.pools.count { patch.apply(to: &self.pools) }
         self.apply(settings)
-        // These keep the order that their routes were made for.
+        // Removed listeners keep the pool order that their routes were compiled for.
         for listener in self.listeners where listener.isRemoved && !new.isEmpty {
             listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
         }
@@ -164,15 +162,16 @@ final class Worker: @unchecked Sendable {
         self.listeners.append(listener)
     }
 
-    /// Gives listeners new settings, and forgets those that `settings` has nothing for once their connections are gone;
-    /// until then these go on with the routes and the pools that they had.
+    /// Updates listener settings.
+    ///
+    /// A listener with no entry keeps its routes and pools until its last connection closes.
     private func apply(_ settings: [String: ListenerSettings]) {
         for listener in self.listeners {
             guard !listener.isRemoved, let new = settings[listener.name] else {
                 listener.isRemoved = true
                 continue
             }
-            // Connections that were made for HTTP cannot go on with routes for streams: they end with their next answer.
+            // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
             if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) { listener.trustGeneration &+= 1 }
             listener.settings = new
             listener.takeMaps(budget: self.scanBudget)
@@ -182,7 +181,9 @@ final class Worker: @unchecked Sendable {
         self.listeners.removeAll { $0.isRemoved && $0.metrics.connections == 0 }
     }
 
-    /// Uses another access log from now on; exchanges under way are written to the one that their lines began for.
+    /// Switches to another access log.
+    ///
+    /// Exchanges in progress finish in the old one.
     func use(_ log: AccessLog?) {
         let former = self.accessLog
         guard former?.log !== log else { return }
@@ -198,21 +199,21 @@ final class Worker: @unchecked Sendable {
         }
     }
 
-    /// Certificate files have changed: listeners check whom they trust, and pools stop using connections made with other files.
+    /// Updates client CA trust and retires the given pools' connections after certificate files change.
     func certificatesChanged(of pools: [BackendTLS]) {
         for listener in self.listeners { listener.renewTrust() }
         guard !pools.isEmpty else { return }
         for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.renewConnections() }
     }
 
-    /// A backend of a pool has another address: connections to the old one serve no more exchanges.
+    /// Retires connections to a backend's old address after it changes.
     func backendMoved(_ backend: BackendShared, of shared: PoolShared) {
         self.datagrams?.backendMoved(backend, now: self.now)
         guard let pool = self.pool(of: shared) else { return }
         for own in pool.usedBackends where own.shared === backend { pool.renewConnections(to: own) }
     }
 
-    /// Closes connections to a backend that are kept without a request; returns how many there were.
+    /// Closes a backend's idle connections and returns their number.
     func closeKept(to backend: BackendShared, of shared: PoolShared) -> Int {
         guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
             let own = pool.backends.first(where: { $0.shared === backend })
@@ -227,7 +228,7 @@ final class Worker: @unchecked Sendable {
         self.pool(of: shared)?.publish(snapshot)
     }
 
-    /// Lets requests that wait for a pool look for room.
+    /// Dispatches a pool's queued requests if it has capacity.
     func offerRoom(in shared: PoolShared) {
         self.pool(of: shared)?.offerRoom()
     }
@@ -238,7 +239,7 @@ final class Worker: @unchecked Sendable {
         other.eventLoop.execute { other.pool(of: shared)?.serveOrPassOn() }
     }
 
-    /// Tells a source when the present turn of the event loop is over.
+    /// Notifies a source at the end of the current event loop iteration.
     func tellAtTurnEnd(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.turnEnded() }
@@ -246,7 +247,7 @@ final class Worker: @unchecked Sendable {
         loop.keepForThisTurn(source)
     }
 
-    /// Lets a source go on when the calls under way have returned.
+    /// Resumes a source once the current call stack has unwound.
     func continueSoon(_ source: SocketSource) {
         guard let loop = self.datagrams?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.becameReady([], now: self.now) }
@@ -254,13 +255,13 @@ final class Worker: @unchecked Sendable {
         loop.continueSoon(source)
     }
 
-    /// The value of `Date` for an answer of the node's own.
+    /// Returns the `Date` value for a local response.
     func httpDate() -> String {
         _ = self.clock.update()
         return self.clock.httpDate
     }
 
-    /// The time as RFC 3339 has it, in seconds.
+    /// Returns the current time in RFC 3339 format, to the second.
     func timestamp() -> String {
         _ = self.clock.update()
         return self.clock.timestamp + "Z"
@@ -285,14 +286,14 @@ final class Worker: @unchecked Sendable {
         if connection.stream == nil { self.connectionClosed() }
     }
 
-    /// An exchange for a connection's next request.
+    /// Returns a pooled or new exchange for a connection's next request.
     func takeExchange(for connection: ClientConnection) -> Exchange {
         guard let exchange = self.spareExchanges.popLast() else { return Exchange(for: connection) }
         exchange.serve(connection)
         return exchange
     }
 
-    /// An exchange is over, and may serve another request at once.
+    /// Returns a finished exchange to the pool for immediate reuse.
     func giveBack(_ exchange: Exchange) {
         if self.spareExchanges.count < BufferPool.spareMax { self.spareExchanges.append(exchange) }
     }
@@ -324,9 +325,9 @@ final class Worker: @unchecked Sendable {
         for connection in Array(self.multiplexed.values) { connection.drain() }
     }
 
-    /// Closes client connections that are between two requests and have been silent for a while.
+    /// Closes client connections that have been idle for the given nanoseconds.
     ///
-    /// A client that was silent for `quiet` nanoseconds is unlikely to be sending a request at this very moment.
+    /// Such a client is unlikely to be sending a request at this moment.
     func closeQuietConnections(quiet: UInt64, now: UInt64) {
         var connection = self.connections
         while let current = connection {
@@ -336,12 +337,12 @@ final class Worker: @unchecked Sendable {
         for connection in Array(self.multiplexed.values) { connection.closeIfQuiet(for: quiet, now: now) }
     }
 
-    /// Lets exchanges that a backend has not begun to answer go elsewhere, since checks found it down; tunnels to it end.
+    /// Fails over the exchanges still awaiting a response from a backend that is down, and closes its tunnels.
     func moveExchanges(from backend: LoopBackend, of pool: LoopPool) {
         let now = self.now
-        // A tunnel may be older than the last reload, and then has another object for the same backend.
+        // Compare the shared state: a tunnel from before a reload has a different object for the same backend.
         let down = backend.shared
-        // Gathered first: one that moves may end others, which leave the list then.
+        // Collect first, since failing over one exchange may remove others from the list.
         var concerned: [ClientConnection] = []
         var connection = self.connections
         while let current = connection {
@@ -354,7 +355,7 @@ final class Worker: @unchecked Sendable {
         }
     }
 
-    /// Ends everything on this loop: the drain's deadline has passed, or nothing is left.
+    /// Closes everything on this loop once the drain has finished or timed out.
     func stop() {
         self.isStopped = true
         var connection = self.connections
@@ -365,7 +366,7 @@ final class Worker: @unchecked Sendable {
         for connection in Array(self.multiplexed.values) { connection.closeNow() }
         self.streams.endAll()
         self.datagrams?.stop(now: self.now)
-        // Sessions that have ended by this are still to be written to the log.
+        // Log the sessions that were just ended.
         self.datagrams?.loop.endTurn()
         for pool in self.pools { pool.dropAllIdle() }
         self.accessLog?.flush()

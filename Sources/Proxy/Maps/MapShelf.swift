@@ -5,7 +5,7 @@ import NIOConcurrencyHelpers
 import NIOPosix
 import Routing
 
-/// A map's file, which is read again when it changes.
+/// A map file that is reloaded when it changes.
 final class WatchedMap: WatchedFiles {
     let watch: NIOLockedValueBox<FileWatch>
     let table: MapTable
@@ -22,13 +22,13 @@ final class WatchedMap: WatchedFiles {
 
     func load() throws { try self.table.load() }
 
-    /// Whether it is for this table of a map.
+    /// Whether this file backs the given table of a map.
     func isMade(of source: ValueMap.Table, _ map: ValueMap) -> Bool {
         self.source == source && self.ignoresCase == map.ignoresCase
     }
 }
 
-/// Makes the maps of each configuration, and keeps their files up to date.
+/// Builds each configuration's maps and reloads their files when they change.
 final class MapShelf: Sendable {
     private struct State {
         var files: [WatchedMap] = []
@@ -40,9 +40,9 @@ final class MapShelf: Sendable {
     /// The maps of the configuration that was read last; nil without any.
     var present: ValueMaps? { self.state.withLockedValue { $0.present } }
 
-    /// Makes the maps of a configuration, which is about to be used.
+    /// Builds the maps of a new configuration.
     ///
-    /// Blocks while files are read. One that the configuration before has, too, is read only if it has changed.
+    /// Blocks on file I/O. Files shared with the previous configuration are read only if they have changed.
     func read(_ configuration: Configuration) throws {
         defer { CheckedMaps.shared.forget() }
         var files = self.state.withLockedValue { $0.files }
@@ -61,7 +61,7 @@ final class MapShelf: Sendable {
         self.state.withLockedValue { $0 = State(files: files, present: ValueMaps(maps)) }
     }
 
-    /// Forgets the files that a configuration does not have, which is in use now.
+    /// Stops watching the files that the active configuration does not use.
     func keep(_ configuration: Configuration) {
         self.state.withLockedValue { state in
             state.files.removeAll { file in
@@ -70,28 +70,28 @@ final class MapShelf: Sendable {
         }
     }
 
-    /// Checks the files, reads those that have changed, and tells of that.
+    /// Reloads changed files and logs the result.
     ///
-    /// Blocks. A file that cannot be used changes nothing.
+    /// Blocks on file I/O. An invalid file leaves its map unchanged.
     func refresh(_ logger: Logger) {
         for file in self.state.withLockedValue({ $0.files }) {
             var metadata: Logger.Metadata = ["file": "\(file.table.path ?? "")"]
             switch file.refresh() {
             case .none: break
-            case .taken: logger.notice("map read anew", metadata: metadata)
+            case .taken: logger.notice("map reloaded", metadata: metadata)
             case .refused(let reason):
                 metadata["reason"] = "\(reason)"
-                logger.error("changed map cannot be used; going on with the one before", metadata: metadata)
+                logger.error("failed to reload map; keeping the previous one", metadata: metadata)
             }
         }
     }
 }
 
 extension ProxyServer {
-    /// Checks the files of maps, and reads those that have changed.
+    /// Reloads the map files that have changed.
     package func refreshMaps() async {
         let (maps, logger) = (self.maps, self.logger)
-        // On a thread that may block.
+        // File I/O blocks, so use the thread pool.
         try? await NIOThreadPool.singleton.runIfActive { maps.refresh(logger) }
     }
 }

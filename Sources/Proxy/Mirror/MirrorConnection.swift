@@ -5,36 +5,36 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A connection that sends copies of requests, one at a time, and throws their answers away.
+/// A connection that sends mirrored requests one at a time and discards the responses.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class MirrorConnection: TimedObject, @unchecked Sendable {
     private static let headLimits = HeadLimits(headerSize: 65_536, headerFields: 200)
 
-    /// Owns the lane, and so keeps that while copies are under way.
+    /// Keeps the unowned sender alive while requests are in flight.
     private let pool: LoopPool
     private unowned(unsafe) let lane: MirrorLane
     let backend: LoopBackend
     /// The backend's generation when the connection was made.
     let generation: UInt32
-    /// The only host that it serves; nil where it serves all.
+    /// The host that this connection is dedicated to, or nil if it serves all.
     let host: String?
-    /// The copy under way; nil while the connection is idle.
+    /// The request in flight, or nil while idle.
     private var request: MirrorRequest?
-    /// The connection under this one; nil before it is being opened and once it is over.
+    /// The underlying transport; nil before connecting and after closing.
     private var connection: Connection?
-    /// The address that is being connected to, and those behind it; nil once one has accepted, and for a stream of HTTP/2.
+    /// The current and remaining addresses to try; nil once connected, and for an HTTP/2 stream.
     private var round: AddressRound?
     /// Whether the TLS handshake is still to come.
     private var awaitsHandshake = false
-    /// Why connecting failed, where more is known than the connection's end tells.
+    /// A more precise connect error than the close reports, if any.
     private var fault: (any Error)?
-    /// Whether an earlier copy was answered, so that the connection may have gone stale.
+    /// Whether the connection has been used before, and so may be stale.
     private var isReused = false
-    /// The part of an answer's head that has arrived.
+    /// Buffered response bytes.
     private var bytes = ByteBuffer()
     private var progress = HeadProgress()
-    /// The answer's body, once its head is known.
+    /// The response body reader, once the head is parsed.
     private var body: BodyReader?
     private var status: Int?
     private var keepsAlive = false
@@ -48,7 +48,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.request = consume request
     }
 
-    /// Sends a copy over the idle connection.
+    /// Sends a request on the idle connection.
     func begin(_ request: consuming MirrorRequest, now: UInt64) {
         self.request = consume request
         self.write(now: now)
@@ -82,14 +82,14 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.finish(.failed(.connection(AnswerReason(connectError: error))))
     }
 
-    /// Gives the copy to another connection, since this one did not come about.
+    /// Removes the request so that another connection can send it.
     func takeRequest() -> MirrorRequest? { self.request.take() }
 
     func close() { self.connection?.close() }
 
     private func write(now: UInt64) {
         guard let bytes = self.request?.bytes else { return }
-        // One deadline for the whole copy: when it takes longer than an answer may, it is of no use any more.
+        // One response timeout covers both sending the request and reading the response.
         self.pool.worker.timers.set(self, now: now, after: self.pool.settings.responseTimeout)
         self.connection?.send(bytes)
     }
@@ -100,14 +100,16 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
             self.connection?.close(isOrderly: false)
             return
         }
-        // Before the connection is closed: a reused one that ends would be taken for stale.
+        // Finish first, or the close of a reused connection would be treated as stale and retried.
         self.finish(.failed(.late))
         self.close()
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Reads heads up to the final one; false when the bytes are no answer.
+    /// Reads heads up to the final one.
+    ///
+    /// Returns false if the response is malformed.
     private func readHead() -> Bool {
         let parser = self.pool.worker.parser
         while self.bytes.readableBytes > 0 {
@@ -144,7 +146,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         self.pool.worker.timers.set(self, now: now, after: self.pool.settings.keepaliveTimeout)
     }
 
-    /// The connection has ended, perhaps with a copy under way.
+    /// Handles the close, completing or retrying any request in flight.
     private func ended() {
         guard self.request != nil else {
             self.lane.removeIdle(self)
@@ -153,14 +155,14 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         if let body = self.body {
             self.finish(body.endsByClosing ? self.outcome : .failed(.connection(.responseIncomplete)))
         } else if self.isReused, self.bytes.readableBytes == 0 {
-            // A kept connection was stale, which says nothing about the backend.
+            // A stale keep-alive connection is not a backend failure.
             if let request = self.request.take() { self.lane.repeatStale(request) }
         } else {
             self.finish(.failed(.connection(.connectionTerminated)))
         }
     }
 
-    /// The outcome of a complete answer.
+    /// The outcome of a complete response.
     private var outcome: MirrorOutcome { self.status.map { .answered($0) } ?? .failed(.invalid) }
 
     private func finish(_ outcome: MirrorOutcome) {
@@ -211,7 +213,7 @@ extension MirrorConnection: ConnectionUser {
             }
             guard self.body != nil else { return }
         }
-        // What one read leaves unused, such as the beginning of a chunk's size, goes before the bytes of the next.
+        // Leftover bytes, such as a partial chunk size, are prepended to the next read.
         var rest = self.bytes
         self.bytes = ByteBuffer()
         switch self.body?.isComplete == true ? .complete : self.body?.read(&rest, as: .plain, emit: { _ in }) {

@@ -8,14 +8,14 @@ struct MirrorCopy {
     let method: HTTPWire.Method
     /// The head as the backend gets it.
     private(set) var head: ByteBuffer
-    /// Bytes of the body at most.
+    /// The maximum body size in bytes.
     let limit: Int
     /// The hash key, for pools that choose backends by one.
     let key: UInt64
     let client: IPAddress?
-    /// The PROXY header that tells the pool's backends whose request it is; nil for none.
+    /// The PROXY header that names the original client, if the pool needs one.
     var announcement: ByteBuffer?
-    /// Whether it has a login that counts for its whole connection.
+    /// Whether the request uses connection-based authentication, such as NTLM.
     var logsInConnection = false
     /// The body so far, with its framing.
     private(set) var body = ByteBuffer()
@@ -29,13 +29,12 @@ struct MirrorCopy {
         self.client = client
     }
 
-    /// Memory that this holds, in bytes.
     var heldBytes: Int { self.head.readableBytes + self.body.readableBytes }
 
     /// Replaces the head before the body begins.
     mutating func changeHead(_ change: (ByteBuffer) -> ByteBuffer) { self.head = change(self.head) }
 
-    /// Appends a piece of the body; false when it becomes too long.
+    /// Appends a body chunk, or returns false if that would exceed the limit.
     mutating func append(_ piece: ByteBuffer) -> Bool {
         guard self.body.readableBytes + piece.readableBytes <= self.limit else { return false }
         self.body.writeImmutableBuffer(piece)

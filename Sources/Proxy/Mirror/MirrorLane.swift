@@ -7,24 +7,23 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The copies of requests that one event loop sends to one pool, called a lane: there is a limit at a time, and copies beyond it
-/// are dropped.
+/// Sends one event loop's mirrored requests to one pool, dropping those beyond a concurrency limit.
 ///
-/// They are balanced, counted and watched like the pool's other requests, over connections of their own, and nobody
-/// waits for them. Confined to its event loop.
+/// They are balanced, counted and health-tracked like the pool's other requests, but use separate connections and never
+/// block a client. Confined to its event loop.
 final class MirrorLane {
-    /// Copies under way at most: with answers after 10 ms that is 12,800 a second for each event loop.
+    /// The concurrency limit, which allows 12,800 requests per second per event loop at 10 ms each.
     static let inFlightMax = 128
 
-    /// The pool that gets the copies; it owns this lane.
+    /// The mirror pool, which owns this sender.
     unowned(unsafe) let pool: LoopPool
     private var inFlight = 0
 
     init(pool: LoopPool) { self.pool = pool }
 
-    /// Sends a copy, if there is room for it.
+    /// Sends a mirrored request, or drops it if there is no capacity.
     ///
-    /// Its bytes count as held by the event loop until it is over.
+    /// Its bytes count toward the event loop's buffer limit until it ends.
     func send(_ copy: MirrorCopy, now: UInt64) {
         guard self.inFlight < Self.inFlightMax, !self.pool.isRetired,
             case .backend(let lease) = self.pool.acquire(key: copy.key, tried: TriedBackends(), now: now)
@@ -45,7 +44,7 @@ final class MirrorLane {
         }
     }
 
-    /// Opens a connection to the backend at which a request has a slot.
+    /// Opens a connection to the request's leased backend.
     func connect(_ request: consuming MirrorRequest) {
         if let lane = self.pool.lane(to: request.lease.backend) {
             self.openStream(lane, request)
@@ -82,7 +81,7 @@ final class MirrorLane {
         self.ended(request, .failed(.connection(.backendUnreachable)))
     }
 
-    /// A copy's exchange is over.
+    /// Records the outcome of a mirrored request.
     func ended(_ request: consuming MirrorRequest, _ outcome: MirrorOutcome) {
         self.forget(request)
         let backend = request.lease.backend
@@ -98,12 +97,12 @@ final class MirrorLane {
         self.pool.recordFailure(failure, backend: backend, of: mark)
     }
 
-    /// A reused connection ended before anything of an answer: the copy is sent once more where its method allows that.
+    /// Retries an idempotent request whose reused connection closed before any response.
     func repeatStale(_ request: consuming MirrorRequest) {
         if request.method.isIdempotent { self.connect(request) } else { self.drop(request) }
     }
 
-    /// Gives a copy up that never got an answer.
+    /// Drops a request that got no response.
     func drop(_ request: consuming MirrorRequest) {
         self.forget(request)
         self.pool.metrics.mirrorsDropped &+= 1
@@ -114,7 +113,9 @@ final class MirrorLane {
         self.pool.worker.heldBytes -= request.bytes.readableBytes
     }
 
-    /// Keeps a connection for the next copy; false when enough are kept, or when it is for one client or one host.
+    /// Pools a connection.
+    ///
+    /// Returns false if the pool is full or the connection is dedicated to one client or host.
     func keep(_ connection: MirrorConnection) -> Bool {
         let backend = connection.backend
         guard !self.pool.settings.keepsApart, connection.generation == backend.generation,
@@ -124,12 +125,12 @@ final class MirrorLane {
         return true
     }
 
-    /// Forgets a kept connection that ended.
+    /// Removes an idle connection that has closed.
     func removeIdle(_ connection: MirrorConnection) {
         connection.backend.idleMirrors.removeAll { $0 === connection }
     }
 
-    /// Closes the kept connections of one backend.
+    /// Closes a backend's idle mirror connections.
     func dropIdle(_ backend: LoopBackend) {
         let connections = backend.idleMirrors
         backend.idleMirrors = []
@@ -137,23 +138,22 @@ final class MirrorLane {
     }
 }
 
-/// How a copy's exchange ended.
+/// The outcome of a mirrored request.
 enum MirrorOutcome {
     case answered(Int)
     case failed(BackendFailure)
 }
 
-/// One copy under way.
+/// A mirrored request in flight.
 struct MirrorRequest: ~Copyable {
     let bytes: ByteBuffer
     let method: HTTPWire.Method
     /// The client whose request is copied.
     let client: IPAddress?
-    /// The PROXY header of its connection, which it has for itself then; nil for none.
+    /// The PROXY header, if any, which makes the connection single-use.
     let announcement: ByteBuffer?
-    /// Whether it has a login that counts for its whole connection, which gets no other copy then.
+    /// Whether the request uses connection-based authentication, which makes the connection single-use.
     let logsInConnection: Bool
-    /// Its slot at a backend.
     let lease: Lease
 
     init(_ copy: MirrorCopy, _ lease: consuming Lease) {

@@ -1,18 +1,21 @@
-/// How a client's connection with streams is ended: by two GOAWAY frames, so that no request is lost on its way.
+/// The graceful shutdown of an HTTP/2 or HTTP/3 client connection.
 ///
-/// RFC 9113 section 6.8.
+/// It uses two GOAWAY frames so that no request in transit is lost (RFC 9113 section 6.8).
 struct DownstreamStateMachine {
-    /// What the connection is doing.
     enum State: Equatable {
-        /// It takes requests. Can transition to ``announced`` and ``refusing``.
+        /// Accepting requests.
+        ///
+        /// Can transition to ``goAwaySent`` and ``refusing``.
         case serving
-        /// The client was told that no more requests are wanted; those that it sent before it knew are served. Can
-        /// transition to ``refusing``.
+        /// The first GOAWAY was sent; requests in transit are still served.
+        ///
+        /// Can transition to ``refusing``.
         case announced
-        /// The client was told which request is the last; when all are answered the connection ends. Can transition to
-        /// ``ending``.
+        /// The final GOAWAY was sent; the connection ends after the last response.
+        ///
+        /// Can transition to ``ending``.
         case refusing
-        /// The last bytes are on their way.
+        /// The final bytes are being written.
         case ending
     }
 
@@ -20,25 +23,25 @@ struct DownstreamStateMachine {
         case none
         /// Wait for a request, until the idle timeout.
         case awaitRequest
-        /// Stop the connection's deadline: requests have deadlines of their own.
+        /// Cancel the idle timeout, since requests have their own deadlines.
         case stopWaiting
-        /// Send the first GOAWAY: no more requests are wanted, but those on their way are waited for.
+        /// Send the first GOAWAY, and wait for requests in transit.
         case announceEnd
-        /// Send the second GOAWAY: requests behind the last one are not served.
+        /// Send the final GOAWAY with the last accepted stream ID.
         case refuse
         /// End the session, and close the connection when all is written.
         case end
         case close
     }
 
-    /// Nanoseconds between the first GOAWAY and the last: as long as clients of HTTP/1.1 must be silent before they are
-    /// disconnected.
+    /// Nanoseconds between the two GOAWAY frames.
+    ///
+    /// It matches the idle time after which draining HTTP/1.1 connections close.
     static let announcedTime: UInt64 = 1_000_000_000
 
     private(set) var state = State.serving
     private(set) var streams = 0
 
-    /// Whether requests that come now are served; the client was told of those that are not.
     var takesStreams: Bool { self.state == .serving || self.state == .announced }
 
     mutating func streamBegan() -> Action {
@@ -58,29 +61,29 @@ struct DownstreamStateMachine {
         }
     }
 
-    /// The node shuts down, so that the client should go elsewhere.
+    /// Starts a graceful shutdown.
     mutating func drain() -> Action {
         guard self.state == .serving else { return .none }
         self.state = .announced
         return .announceEnd
     }
 
-    /// No request is to be served beyond those that are there.
+    /// Stops accepting streams, and ends the connection if it has none.
     mutating func refuse() -> Action {
         guard self.state == .serving || self.state == .announced else { return .none }
         self.state = self.streams == 0 ? .ending : .refusing
         return self.streams == 0 ? .end : .refuse
     }
 
-    /// The client will send no more.
+    /// Handles the client's half-close.
     mutating func inputClosed() -> Action {
         if self.streams == 0 || self.state == .ending { return .close }
-        // What it asked for is still answered, as far as its windows go.
+        // Existing requests still get responses, as far as flow control allows.
         self.state = .refusing
         return .none
     }
 
-    /// The connection cannot go on, whatever is under way.
+    /// Ends the connection after a fatal error, regardless of open streams.
     mutating func failed() -> Action {
         guard self.state != .ending else { return .none }
         self.state = .ending

@@ -1,6 +1,6 @@
 import HTTPWire
 
-/// A client's connection whose requests are streams.
+/// An HTTP/2 or HTTP/3 client connection.
 protocol DownstreamParent: MultiplexedConnection {
     var peer: StreamPeer { get }
     /// The address that the client connected to; nil for a Unix socket.
@@ -8,31 +8,30 @@ protocol DownstreamParent: MultiplexedConnection {
 
     func streamBegan(_ stream: DownstreamStream)
     func streamEnded(_ stream: DownstreamStream)
-    /// This end has reset a stream.
+    /// Called after Apus resets a stream.
     func streamWasReset()
 
-    /// The node shuts down.
+    /// Starts a graceful shutdown.
     func drain()
     /// Ends the connection if it has had no request for a while.
     func closeIfQuiet(for quiet: UInt64, now: UInt64)
-    /// Closes the connection now, with all that is under way.
+    /// Closes the connection immediately, aborting all streams.
     func closeNow()
 }
 
-/// What all streams of a client's connection know of that client.
+/// The client details shared by all streams of a connection.
 final class StreamPeer {
     let version: HTTPVersion
     let listener: LoopListener
-    /// Nil for a client that speaks without TLS.
+    /// Nil for cleartext connections.
     let tls: (any ClientSecurity)?
     /// The listener's trust generation when the connection was made.
     let trustGeneration: UInt32
-    /// Who sends the requests.
     let client: RequestClient
     let clientAddress: String
-    /// Where requests come from when the connection's own address does not tell; nil when it does.
+    /// Set if the connection has a PROXY header or comes from a trusted proxy.
     let origin: ClientOrigin?
-    /// The clients that were named in PROXY headers on connections to backends.
+    /// The backend connections dedicated to this connection's clients.
     var announced = AnnouncedClients()
 
     init(
@@ -52,6 +51,6 @@ final class StreamPeer {
         self.origin = origin
     }
 
-    /// Whether the connection is to end: its listener was removed, or other client certificates are trusted now.
+    /// Whether the listener was removed or its trusted client CAs have changed.
     var isOutdated: Bool { self.listener.isRemoved || self.trustGeneration != self.listener.trustGeneration }
 }

@@ -4,18 +4,17 @@ import Multiplexing
 import NIOCore
 import Routing
 
-/// One stream of a client's connection, which serves one request.
+/// One HTTP/2 or HTTP/3 stream from a client, carrying one request.
 ///
-/// Its ``ClientConnection`` reads a request of HTTP/1.1 and writes an answer of HTTP/1.1, so these requests are processed like
-/// all others.
+/// Its ``ClientConnection`` reads and writes HTTP/1.1 messages, so all versions share one request path.
 final class DownstreamStream: FramedConnection {
-    /// Tells the ``ClientConnection`` that what came on the stream is no request.
+    /// The event that tells the ``ClientConnection`` that the stream's request is invalid.
     struct Fault { let reason: AnswerReason }
 
     let connection: any DownstreamParent
     let peer: StreamPeer
     private var isBegun = false
-    /// Whether the client has ended its side of the whole connection, and so grants no more window either.
+    /// Whether the client has half-closed the whole connection, and so sends no more window updates.
     private(set) var isConnectionFinished = false
     private var isTunnelBroken = false
 
@@ -25,21 +24,20 @@ final class DownstreamStream: FramedConnection {
         super.init(stream, of: connection)
     }
 
-    /// Whether the client asks for another protocol, so that it would take any success for the tunnel (RFC 8441).
+    /// Whether this is an extended CONNECT, for which any 2xx opens the tunnel (RFC 8441).
     var asksForProtocol: Bool { self.stream.asksForProtocol }
-    /// Whether the request is a call of gRPC.
     var isCall: Bool { self.stream.isCall }
-    /// The call's gRPC status; nil while it is not known.
+    /// The gRPC status, or nil until it is known.
     var callStatus: Int? { self.stream.callStatus }
 
-    /// Whether the parsed head of a backend's answer proves that it knows the protocol that it changes to.
+    /// Whether the backend's just-parsed response correctly accepts the WebSocket key, if there is one.
     func isAnswered(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
         self.stream.key?.isAnswered(by: parser, in: bytes) ?? true
     }
 
     override func streamChanged(_ news: StreamNews) {
         if !self.isBegun {
-            // A stream that its client began and reset within one read needs no answer.
+            // A stream that is opened and reset within one read needs no response.
             guard !news.contains(.closed) else { return }
             self.begin()
         }
@@ -58,12 +56,12 @@ final class DownstreamStream: FramedConnection {
         self.tell { $0.connected() }
     }
 
-    /// The client has ended its side of the connection: the rest of a request never comes.
+    /// Resets an incomplete request when the client half-closes the connection.
     func inputClosed() {
         if !self.asksForProtocol, !self.stream.isMessageComplete, self.stream.fault == nil { self.leave() }
     }
 
-    /// Tells a client of gRPC why its call ends, when its answer had begun.
+    /// Sends gRPC error trailers for a response that has already started.
     func endCall(_ reason: AnswerReason) {
         guard self.isCall else { return }
         self.stream.endCall("grpc-status: \(reason.callStatus)\r\ngrpc-message: \(reason.name)\r\n")
@@ -72,21 +70,21 @@ final class DownstreamStream: FramedConnection {
 
     // MARK: Tunnels
 
-    /// The client has ended its side of the connection, and with it that of each tunnel.
+    /// Treats the connection's half-close as the end of this tunnel's input.
     func connectionFinished() {
         self.isConnectionFinished = true
         self.deliver()
     }
 
-    /// Only a tunnel's end of input is reported, behind all its bytes.
+    /// End of input is reported only for tunnels, after all their data.
     override var hasFinished: Bool {
         self.asksForProtocol && (self.stream.isMessageComplete || self.isConnectionFinished)
     }
 
-    /// The backend's connection broke, which the client is told (RFC 8441 section 5).
+    /// Records that the backend connection failed, so that the stream is reset (RFC 8441 section 5).
     func tunnelBroke() { self.isTunnelBroken = true }
 
-    /// Ends a tunnel when the client has all that came through it, whether it has finished itself or not.
+    /// Ends a tunnel once all its data is sent, even if the client has not finished.
     override func closeWhenSent() {
         self.flush()
         guard self.stream.isTunnel else { return }
@@ -94,7 +92,7 @@ final class DownstreamStream: FramedConnection {
         self.connection.flushLater()
     }
 
-    // MARK: The end
+    // MARK: Closing
 
     override func leave() {
         super.leave()

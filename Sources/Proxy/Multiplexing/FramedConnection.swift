@@ -3,27 +3,28 @@ import HTTPWire
 import Multiplexing
 import NIOCore
 
-/// A stream in the form of a connection with an HTTP/1.1 message each way, so that the code for connections serves
-/// streams too.
+/// Presents an HTTP/2 or HTTP/3 stream as a connection that carries one HTTP/1.1 message each way.
 ///
-/// Base class of ``DownstreamStream`` and ``UpstreamStream``. Received bytes wait here until they are read, and only then is the
-/// window enlarged; written bytes wait for the stream's window. Confined to its event loop.
+/// It is the base class of ``DownstreamStream`` and ``UpstreamStream``. Received bytes are buffered until they are
+/// read, which opens the flow control window; written bytes wait for the peer's window. Confined to its event loop.
 class FramedConnection: Connection, MessageStreamUser {
     final let stream: MessageStream
     /// Owned by the subclass.
     private final unowned(unsafe) let parent: MultiplexedConnection
-    /// Received bytes that were not asked for yet; nil for none.
+    /// Received bytes that have not been read yet.
     private final var text: ByteBuffer?
     private final var isAsked = false
-    /// Whether the user is being called; bytes that it asks for meanwhile are delivered after the call.
+    /// Whether a delegate call is in progress.
+    ///
+    /// Reads requested during it are served afterwards.
     private final var isTelling = false
     private final var isInputEndTold = false
-    /// Bytes of the own message's body that wait to be sent.
+    /// Outgoing body bytes waiting to be sent.
     private final var body = OutputQueue()
     private final var hasUnflushed = false
-    /// Whether the user waits for the end of its output.
+    /// Whether the delegate is waiting for its output to end.
     private final var isEnding = false
-    /// Whether the user was not yet told that the connection is over.
+    /// True until the delegate is notified of the close.
     final private(set) var isOpen = true
     final var failure: (any Error)?
 
@@ -40,7 +41,6 @@ class FramedConnection: Connection, MessageStreamUser {
         self.text?.writeBytes(text)
     }
 
-    /// Throws away the received bytes.
     final func dropText() { self.text = nil }
 
     func streamChanged(_ news: StreamNews) {
@@ -49,7 +49,7 @@ class FramedConnection: Connection, MessageStreamUser {
         if news.contains(.closed) { self.end() }
     }
 
-    /// Calls the user; bytes that it asks for meanwhile come with the next delivery.
+    /// Calls the delegate, deferring any read that it requests to the next delivery.
     final func tell(_ body: (any ConnectionUser) -> Void) {
         guard let user = self.user else { return }
         self.isTelling = true
@@ -57,11 +57,12 @@ class FramedConnection: Connection, MessageStreamUser {
         self.isTelling = false
     }
 
-    /// Whether the other side has finished sending and the user has to be told; in other messages than tunnels the user finds the
-    /// end itself.
+    /// Whether to report the end of input.
+    ///
+    /// Only tunnels need this, since messages carry their own framing.
     var hasFinished: Bool { false }
 
-    /// Delivers received bytes if they were asked for, and behind them the end of input.
+    /// Delivers buffered bytes if a read is pending, followed by the end of input.
     final func deliver() {
         guard self.isOpen, let user = self.user else { return }
         var isNews = false
@@ -93,7 +94,7 @@ class FramedConnection: Connection, MessageStreamUser {
 
     // MARK: Output
 
-    /// The bytes that were written are no message.
+    /// Called when the written bytes are not a valid HTTP/1.1 message.
     func messageIsBroken() { self.leave() }
 
     override final func enqueue(_ bytes: ByteBuffer) {
@@ -104,7 +105,7 @@ class FramedConnection: Connection, MessageStreamUser {
             case .used(let count): rest.moveReaderIndex(forwardBy: count)
             case .payload(let count):
                 guard let piece = rest.readSlice(length: count) else { return }
-                // Otherwise a sender with one byte in each chunk would have a buffer kept for each.
+                // Coalesce small chunks, or one-byte chunks would each retain a buffer.
                 self.body.append(piece, isSlow: true)
                 if self.body.byteCount > Int(self.queueMax) { self.isWritable = false }
             case .nothing: return
@@ -140,12 +141,12 @@ class FramedConnection: Connection, MessageStreamUser {
 
     override final var queuedBytes: Int { self.stream.isOver ? 0 : self.body.byteCount }
 
-    /// Includes what waits in the connection's socket, which belongs to all streams.
+    /// Includes the data queued in the parent connection's socket for all streams.
     override final var untakenBytes: Int { self.queuedBytes + self.parent.untakenBytes }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Leaves the stream, which is reset unless it is over.
+    /// Resets the stream unless it has already finished.
     func leave() {
         self.stream.leave()
         self.parent.flushLater()
@@ -168,12 +169,12 @@ class FramedConnection: Connection, MessageStreamUser {
         if self.stream.isTunnel { self.endOutput() }
     }
 
-    /// Called just before the user is told that the connection is over.
+    /// Called just before the delegate is notified of the close.
     func willEnd() {}
 
     private final func end() {
         guard self.isOpen else { return }
-        // Both messages may have ended before the user had asked for all bytes.
+        // Both messages may end before the delegate has read all bytes.
         if self.stream.isMessageComplete, self.text != nil {
             self.isAsked = true
             self.deliver()

@@ -1,8 +1,6 @@
 import EventLoops
 
-/// A connection that carries many requests at a time, and sends what their streams wrote once in each iteration of the event loop.
-///
-/// An abstract base class.
+/// The abstract base class of connections that carry many streams and flush once per event loop iteration.
 class MultiplexedConnection: SocketSource {
     final let worker: Worker
     /// Whether ``flushSession()`` is called at the end of this iteration.
@@ -10,26 +8,27 @@ class MultiplexedConnection: SocketSource {
 
     init(worker: Worker) { self.worker = worker }
 
-    /// Sends what was written at the end of the event loop's iteration.
+    /// Schedules a flush at the end of the event loop iteration.
     ///
-    /// Exchanges that end in one iteration, each with a flush, share a system call, and a record of TLS or a packet.
+    /// Exchanges that finish in the same iteration then share a system call and a TLS record or packet.
     final func flushLater() {
         guard !self.isFlushDue else { return }
         self.isFlushDue = true
         self.worker.tellAtTurnEnd(self)
     }
 
-    /// The same where the session has something to send.
+    /// Schedules a flush if the session has output.
     final func flushLaterIfNeeded() { if !self.isFlushDue, self.hasOutput { self.flushLater() } }
 
     final override func turnEnded() { if self.isFlushDue { self.flushSession() } }
 
     var hasOutput: Bool { preconditionFailure("abstract") }
 
-    /// Sends what was written, as far as the other end takes it.
+    /// Sends as much pending output as the peer accepts.
     func flushSession() { preconditionFailure("abstract") }
 
-    /// Bytes that wait for the other end to read; 0 while there is room for more, since a stream that waits then waits for its
-    /// window.
+    /// The bytes waiting for the peer to read.
+    ///
+    /// It is 0 while writable, since streams then wait only on flow control.
     var untakenBytes: Int { 0 }
 }

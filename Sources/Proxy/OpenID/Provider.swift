@@ -7,18 +7,18 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// Talks with the provider of one client of OpenID Connect.
+/// Sends requests to the OpenID provider on behalf of one OIDC client.
 final class Provider: Sendable {
-    /// For how long an answer, or its lack, tells whether the provider is there.
+    /// How long a discovery result, successful or not, stands for the provider's availability.
     private static let freshness = Duration.seconds(5)
     private static let timeouts = (description: Duration.seconds(3), tokens: Duration.seconds(10))
-    /// Requests under way at a time: anybody can bring codes that are none.
+    /// The limit on concurrent requests, since anyone can submit bogus authorization codes.
     private static let requestsMax = 256
 
     private struct State {
         var http: HTTPClient?
         var look: (time: ContinuousClock.Instant, task: Task<Result<ProviderFacts, SignInFault>, Never>)?
-        /// As of the last answer that was good.
+        /// The result of the last successful discovery.
         var facts: ProviderFacts?
         var keys: (time: ContinuousClock.Instant, set: KeySet)?
         var requests = 0
@@ -34,7 +34,9 @@ final class Provider: Sendable {
         (self.client, self.eventLoop, self.logger) = (client, eventLoop, logger)
     }
 
-    /// What it says of itself now, in one answer for all who ask within some seconds; throws when it is away.
+    /// Returns recently fetched metadata, sharing one request between callers.
+    ///
+    /// Throws if the provider is unavailable.
     func presentFacts() async throws(SignInFault) -> ProviderFacts {
         let task = self.state.withLockedValue { state in
             if let look = state.look, .now - look.time < Self.freshness { return look.task }
@@ -45,7 +47,7 @@ final class Provider: Sendable {
         return try await task.value.get()
     }
 
-    /// What it has said of itself at any time.
+    /// Returns cached metadata of any age, fetching it if there is none.
     func facts() async throws(SignInFault) -> ProviderFacts {
         if let facts = self.state.withLockedValue({ $0.facts }) { return facts }
         return try await self.presentFacts()
@@ -66,7 +68,7 @@ final class Provider: Sendable {
         }
     }
 
-    /// Logs that the provider cannot be used, once for each reason.
+    /// Logs that the provider is unavailable, unless the reason is unchanged.
     private func tell(_ fault: SignInFault) {
         guard case .unavailable(let reason) = fault else { return }
         let isNews = self.state.withLockedValue { state in
@@ -75,14 +77,14 @@ final class Provider: Sendable {
         }
         guard isNews else { return }
         self.logger.error(
-            "a provider cannot be used; who is signed in goes on",
+            "OIDC provider unavailable; existing sessions remain valid",
             metadata: ["issuer": "\(self.client.issuer)", "reason": "\(reason)"]
         )
     }
 
     // MARK: Tokens
 
-    /// Gets tokens for a code or a refresh token.
+    /// Exchanges an authorization code or refresh token for tokens.
     func tokens(for grant: ProviderFacts.Pairs) async throws(SignInFault) -> IssuedTokens {
         let facts = try await self.facts()
         do throws(SignInFault) {
@@ -94,7 +96,7 @@ final class Provider: Sendable {
         }
     }
 
-    /// What the provider says of the person: in the ID token, and for what that lacks at its own URL.
+    /// Returns the claims of the verified ID token, supplemented by the UserInfo endpoint.
     func claims(in tokens: IssuedTokens, for session: SignInSession) async throws(SignInFault) -> Claims {
         let (facts, now) = (try await self.facts(), Int(WallClock.seconds))
         let known = self.state.withLockedValue { $0.keys.flatMap { .now - $0.time < .seconds(300) ? $0.set : nil } }
@@ -102,29 +104,29 @@ final class Provider: Sendable {
         if claims == nil {
             // The provider may have new keys.
             guard let keys = try? KeySet(document: try await self.get(facts.keys)) else {
-                let fault = SignInFault.unavailable("the provider's keys cannot be read")
+                let fault = SignInFault.unavailable("cannot load the provider's JWKS")
                 self.tell(fault)
                 throw fault
             }
             self.state.withLockedValue { $0.keys = (.now, keys) }
             claims = try tokens.identity(keys: keys, client: self.client, for: session, now: now)
         }
-        guard let claims else { throw .refused("the provider has sent no ID token") }
+        guard let claims else { throw .refused("provider returned no ID token") }
         guard let place = facts.userInfo, let access = tokens.access else { return claims }
         let answer = try await self.send(
             place,
             fields: [("Authorization", "Bearer \(access)"), ("Accept", "application/json")]
         )
         guard answer.status < 500, answer.status != 429 else {
-            throw .unavailable("the provider answered \(answer.status) about a person")
+            throw .unavailable("UserInfo endpoint returned status \(answer.status)")
         }
-        // Some providers refuse tokens there that are meant for others, and some sign their answer.
+        // Some providers reject access tokens meant for other audiences, and some return a signed response.
         guard answer.status == 200, let more = Claims(json: answer.body) else { return claims }
-        guard more["sub"] == claims["sub"] else { throw .refused("the provider has told of another person") }
+        guard more["sub"] == claims["sub"] else { throw .refused("UserInfo sub differs from the ID token") }
         return claims.adding(more)
     }
 
-    /// Ends a refresh token, if the provider has a place for that (RFC 7009).
+    /// Revokes a refresh token if the provider has a revocation endpoint (RFC 7009).
     func revoke(_ token: String) async {
         guard !token.isEmpty, let facts = try? await self.facts(), let place = facts.revocation else { return }
         _ = try? await self.post([("token", token), ("token_type_hint", "refresh_token")], to: place, by: facts)
@@ -134,7 +136,7 @@ final class Provider: Sendable {
 
     private func get(_ url: String, timeout: Duration = Provider.timeouts.tokens) async throws(SignInFault) -> [UInt8] {
         let answer = try await self.send(url, fields: [("Accept", "application/json")], timeout: timeout)
-        guard answer.status == 200 else { throw .unavailable("the provider answered \(answer.status)") }
+        guard answer.status == 200 else { throw .unavailable("provider returned status \(answer.status)") }
         return answer.body
     }
 
@@ -143,7 +145,7 @@ final class Provider: Sendable {
     {
         let request = facts.request(pairs)
         let answer = try await self.send(url, method: "POST", fields: request.fields, body: request.body)
-        // A provider may name both ways to send the secret, and take one from each client.
+        // A provider may advertise both client authentication methods but accept only one per client.
         let isClientRefused =
             answer.status == 401
             || answer.status == 400 && Claims(json: answer.body)?["error"] == .text("invalid_client")
@@ -163,14 +165,14 @@ final class Provider: Sendable {
             return state.requests
         }
         defer { self.state.withLockedValue { $0.requests -= 1 } }
-        guard count <= Self.requestsMax else { throw .unavailable("too many requests wait for the provider") }
-        guard let address = WebAddress(url) else { throw .unavailable("the provider names a URL that is none") }
+        guard count <= Self.requestsMax else { throw .unavailable("too many pending provider requests") }
+        guard let address = WebAddress(url) else { throw .unavailable("invalid provider endpoint URL") }
         do {
             return try await self.http().send(
                 HTTPClient.Request(method: method, address, fields: fields, body: body, timeout: timeout)
             )
         } catch {
-            throw .unavailable("the provider gives no answer: \((error as? HTTPClient.Failure)?.text ?? "\(error)")")
+            throw .unavailable("provider request failed: \((error as? HTTPClient.Failure)?.text ?? "\(error)")")
         }
     }
 

@@ -5,18 +5,20 @@ import Cryptography
 import NIOConcurrencyHelpers
 import Sharing
 
-/// Begins, refreshes and ends the sessions of one client, together with the other members.
+/// Creates, refreshes and ends the sessions of one OIDC client across the cluster.
 ///
-/// A cookie has all that requests need where that fits. The cluster's table has the whole session as of its last refresh, or
-/// that it has ended. One member refreshes a session, since a provider may take a refresh token only once.
+/// The cookie holds everything that requests need, if it fits. The shared table holds the full session as of its last
+/// refresh, or a tombstone. Only one member refreshes a session, since refresh tokens may be single-use.
 final class SessionKeeper: Sendable {
     /// The kinds of keys in the table.
     enum Kind: UInt8 {
-        /// The sealed session; the entry's number is its revision, or ``SessionKeeper/ended``.
+        /// The sealed session.
+        ///
+        /// The entry's number is its revision, or ``OIDCSessionManager/ended``.
         case session
-        /// Until the entry's end nobody asks the provider, which was away.
+        /// The provider was unavailable, so no refresh is attempted until the entry ends.
         case pause
-        /// The sign-in that led to the session is complete.
+        /// The login attempt has been used to create its session.
         case begun
 
         func key(_ id: (high: UInt64, low: UInt64)) -> SharedKey {
@@ -25,7 +27,7 @@ final class SessionKeeper: Sendable {
     }
 
     static let ended = UInt32.max
-    /// Milliseconds between two tries at a provider that is away.
+    /// Milliseconds between refresh attempts while the provider is unavailable.
     private static let pauseTime: UInt64 = 30_000
 
     let provider: Provider
@@ -53,18 +55,18 @@ final class SessionKeeper: Sendable {
         session.forms.map { self.sealed($0, at: host) }.first { $0.count <= SignInSession.cookieSizeMax } ?? []
     }
 
-    /// A cookie's session as the cluster keeps it, unless the cookie is newer.
+    /// Returns the cluster's copy of a session, unless the cookie's is newer.
     func whole(_ shown: SignInSession, at host: String) -> SignInSession {
         let kept = self.table[Kind.session.key(shown.id)].flatMap { self.open($0.content, at: host) }
         return kept.flatMap { $0.revision >= shown.revision ? $0 : nil } ?? shown
     }
 
-    // MARK: Beginning and end
+    // MARK: Login and logout
 
-    /// Whether a sign-in is complete already, at any node.
+    /// Whether any node has already completed this login attempt.
     func isUsed(_ attempt: SignInAttempt) -> Bool { self.table[Kind.begun.key(attempt.id)] != nil }
 
-    /// Completes a sign-in; returns when all members can serve the person.
+    /// Redeems an authorization code, and returns the session once all members have it.
     func begin(_ attempt: SignInAttempt, code: String, callback: String, at host: String) async throws(SignInFault)
         -> SignInSession
     {
@@ -76,7 +78,7 @@ final class SessionKeeper: Sendable {
         var session = SignInSession(attempt, end: now + self.provider.client.lifetime.nanoseconds / 1_000_000)
         try session.take(tokens, claims: try await self.provider.claims(in: tokens, for: session), now: now)
         guard session.claims.count + session.idToken.utf8.count <= SignInSession.sizeMax else {
-            throw .refused("the provider says more than \(SignInSession.sizeMax >> 10) KiB of a person")
+            throw .refused("claims and ID token exceed \(SignInSession.sizeMax >> 10) KiB")
         }
         let end = attempt.began + SignInAttempt.lifetime
         let begun = self.note(.begun, of: session, SharedEntry(time: now, end: end, expiry: end))
@@ -85,9 +87,9 @@ final class SessionKeeper: Sendable {
         return session
     }
 
-    /// Ends a session on all nodes, whoever has a copy of its cookie.
+    /// Ends a session on all nodes, invalidating every copy of its cookie.
     func end(_ session: SignInSession) async {
-        // No refresh that is under way elsewhere may replace it.
+        // The huge timestamp keeps a concurrent refresh from replacing the tombstone.
         var entry = SharedEntry(time: 1 << 62, end: session.end, expiry: session.end)
         (entry.number, entry.isPrecious) = (Self.ended, true)
         let records = self.note(.session, of: session, entry)
@@ -107,13 +109,13 @@ final class SessionKeeper: Sendable {
 
     // MARK: Refreshing
 
-    /// Whether a revision of a session has had its refresh, or a try that is not to be repeated yet.
+    /// Whether this revision has been refreshed, or its refresh is in backoff.
     func isSettled(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
         self.table[Kind.pause.key(id)]?.end ?? 0 > WallClock.milliseconds
             || self.table[Kind.session.key(id)]?.number ?? 0 > revision
     }
 
-    /// Has a session refreshed, by whoever's turn it is, unless this node waits for that already; returns at once.
+    /// Asks the responsible member to refresh a session in the background, unless a request is already pending.
     func refresh(_ text: [UInt8], id: (high: UInt64, low: UInt64), revision: UInt32, at host: String) {
         let key = Kind.session.key(id)
         guard self.all.busy.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
@@ -132,11 +134,13 @@ final class SessionKeeper: Sendable {
         while !self.isSettled(id, revision: revision), .now < end { try? await Task.sleep(for: .milliseconds(10)) }
     }
 
-    /// Begins to refresh a session here, unless that is done or under way; returns what is known of it, and nil for no session.
+    /// Starts a local refresh unless one is done or running.
+    ///
+    /// Returns the session's entries, or nil if it cannot be opened.
     func refreshForMember(_ request: RefreshRequest) -> [KeyedEntry]? {
         guard let session = self.open(request.text, at: request.host) else { return nil }
         let key = Kind.session.key(session.id)
-        // Asked within the lock: a refresh stores its result before it is not busy any more.
+        // Check under the lock: a refresh stores its result before it leaves the in-progress set.
         let isDue = self.all.busy.withLockedValue {
             !self.isSettled(session.id, revision: session.revision) && $0.own.insert(key).inserted
         }
@@ -159,7 +163,7 @@ final class SessionKeeper: Sendable {
             do throws(SignInFault) {
                 if tokens.id != nil { claims = try await self.provider.claims(in: tokens, for: former) }
             } catch .unavailable {
-                // The former refresh token is used up, so the new one is kept with the former claims.
+                // The old refresh token is spent, so keep the new one with the old claims.
             } catch {
                 throw error
             }
@@ -167,7 +171,7 @@ final class SessionKeeper: Sendable {
             records = self.keep(session, at: host)
         } catch .unavailable {
             let (now, end) = (WallClock.milliseconds, WallClock.milliseconds + Self.pauseTime)
-            // It is remembered for longer, so that no request waits for the next try.
+            // The entry outlives the backoff so that no request blocks on the next attempt.
             records = self.note(.pause, of: former, SharedEntry(time: now, end: end, expiry: end + 10 * Self.pauseTime))
         } catch {
             return await self.end(former)

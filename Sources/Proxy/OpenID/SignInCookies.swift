@@ -1,14 +1,14 @@
 import HTTPWire
 import Routing
 
-/// The cookies of `openid` that a request had; they are taken out of its head before anything else looks at that.
+/// A request's OIDC cookies, which are removed from its head before any other processing.
 struct SignInCookies: Sendable {
-    /// Browsers take a cookie with such a name only over TLS, and only for the very host that sets it.
+    /// Browsers accept `__Host-` cookies only over TLS, and only for the exact host that sets them.
     private static let prefix: StaticString = "__Host-apus-id-"
     /// Bounds the work for a request; browsers keep up to 180 cookies for a site.
     private static let countMax = 200
 
-    /// As a Cookie field has them, with names that are without the prefix.
+    /// The cookies in `Cookie` header syntax, without the name prefix.
     private var list: [UInt8] = []
 
     subscript(name: String) -> [UInt8]? { self.withValue(of: name) { Array($0) } }
@@ -29,10 +29,10 @@ struct SignInCookies: Sendable {
         self.list.append(UInt8(ascii: ";"))
     }
 
-    /// Keeps their memory for those of another request.
+    /// Removes all cookies, keeping the storage for the next request.
     mutating func removeAll() { if !self.list.isEmpty { self.list.removeAll(keepingCapacity: true) } }
 
-    /// The rest of the names that begin so.
+    /// Returns the remainder of each cookie name that has the given prefix.
     func names(after beginning: String) -> [String] {
         self.list.withUnsafeBytes { list in
             var (pairs, names) = (CookiePairs(list), [String]())
@@ -44,7 +44,9 @@ struct SignInCookies: Sendable {
         }
     }
 
-    /// The field that sets one for so many seconds; 0 removes it.
+    /// Returns a `Set-Cookie` header.
+    ///
+    /// A lifetime of 0 deletes the cookie.
     static func field(_ name: String, _ value: [UInt8], seconds: UInt64) -> FieldLine {
         (
             "Set-Cookie",
@@ -58,9 +60,9 @@ struct SignInCookies: Sendable {
         )
     }
 
-    /// Calls a closure with the head that was just parsed, without these cookies, which the exchange keeps apart.
+    /// Moves the OIDC cookies from the just-parsed head to the exchange, and calls `body` with the edited head.
     ///
-    /// The parser is not given the client's own head again: nothing may look at that any more.
+    /// The original head is not parsed again, so it must not be used afterwards.
     static func takeOut(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -94,7 +96,9 @@ struct SignInCookies: Sendable {
         return .refusal(Refusal(.malformedRequest))
     }
 
-    /// Writes the lines without their Cookie fields, then one with the other cookies; nil where that is longer than before.
+    /// Rewrites the lines with one `Cookie` header that holds the other cookies.
+    ///
+    /// Returns nil if they would grow.
     private static func writeOthers(
         in lines: ByteRange,
         of parser: HeadParser,

@@ -8,9 +8,9 @@ import Routing
 import Sharing
 import Synchronization
 
-/// `openid` on a route: lets people in by their cookies and programs by their tokens, and leads browsers to the sign-in.
+/// Implements `openid` on a route: accepts session cookies and bearer tokens, and redirects browsers to log in.
 final class SignInGate: Sendable {
-    /// A session as this route sees it, so that a cookie is decrypted once and not with each request.
+    /// A decrypted session evaluated for this route, cached so that the cookie is decrypted only once.
     private final class Person: Sendable {
         let text: [UInt8]
         let host: String
@@ -18,12 +18,14 @@ final class SignInGate: Sendable {
         let revision: UInt32
         let end: UInt64
         let refreshTimes: (due: UInt64, late: UInt64)
-        /// Nil for a cookie that only refers to what the cluster keeps.
+        /// Nil if the cookie only refers to a session in the shared table.
         let client: ProvenClient?
         let isAllowed: Bool
-        /// Until when the cookie is accepted without a look at the table of sessions.
+        /// The time until which the cookie is accepted without checking the session table.
         let goodUntil = Atomic<UInt64>(0)
-        /// How many changes that table had then; any further one ends ``goodUntil``, since it may be a sign-out.
+        /// The table's change count at that check.
+        ///
+        /// Any later change may be a logout, and voids ``validUntil``.
         let goodAtChanges = Atomic<UInt64>(0)
 
         init(_ session: SignInSession, text: [UInt8], host: String, rules: Route.OpenID) {
@@ -35,9 +37,9 @@ final class SignInGate: Sendable {
         }
     }
 
-    /// Bytes of sealed sessions that are remembered.
+    /// The limit on the total bytes of cached sealed sessions.
     private static let knownSizeMax = 16 << 20
-    /// For how long a request waits for the refresh of tokens that have run out; then it goes on.
+    /// How long a request waits for expired tokens to be refreshed before it proceeds anyway.
     private static let refreshPatience = Duration.seconds(3)
     private static let readers = SignInReaders(.browsers)
 
@@ -46,7 +48,6 @@ final class SignInGate: Sendable {
     /// Nil without `jwt`.
     let tokens: TokenGate?
     private let keeper: SessionKeeper
-    /// The name of the sessions' cookie.
     private let mark: String
     private let known = NIOLockedValueBox<(people: [UInt64: Person], size: Int)>(([:], 0))
     private let salt = UInt64.random(in: .min ... .max)
@@ -57,7 +58,7 @@ final class SignInGate: Sendable {
         self.tokens = try rules.tokens.map { try TokenGate($0, findings: findings, beside: rules) }
     }
 
-    /// What is known of a request's sender; nil where its token decides.
+    /// Authenticates a request by its session cookie, or returns nil if its bearer token should decide.
     func look(at request: RequestView, cookies: SignInCookies, hasToken: @autoclosure () -> Bool) -> Authentication
         .Finding?
     {
@@ -102,12 +103,12 @@ final class SignInGate: Sendable {
         challenge: "Bearer"
     )
 
-    /// `shown`: The same session as the request's cookie has it.
+    /// Applies `allow`, and renews the cookie if the `presented` session is outdated.
     private func verdict(on person: Person, shown: Person, isBrowser: @autoclosure () -> Bool) -> Authentication.Verdict
     {
         guard person.isAllowed, let client = person.client else {
             let answer = isBrowser() ? self.steps.forbidden(person.client?.user ?? "") : .error(403)
-            return .answered(answer, cause: "the person is not among those of allow")
+            return .answered(answer, cause: "access denied: user claims do not match allow")
         }
         guard person.revision > shown.revision, let session = self.keeper.open(person.text, at: person.host) else {
             return .admitted(client)
@@ -116,7 +117,7 @@ final class SignInGate: Sendable {
         return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
     }
 
-    /// The session as the cluster has it now; nil for one that has ended, or of which nothing is kept any more.
+    /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.
     private func newest(_ shown: Person, now: UInt64) -> Person? {
         guard now < shown.end else { return nil }
         guard let entry = self.keeper.table[SessionKeeper.Kind.session.key(shown.id)],
@@ -130,7 +131,8 @@ final class SignInGate: Sendable {
     }
 
     private func person(_ shown: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer) -> Person? {
-        // A sealed text begins with random bytes. Only who has those gets to the comparison, whose time thus tells nothing.
+        // A sealed value starts with random bytes. Only a client that knows them reaches the comparison, so its timing
+        // leaks nothing.
         let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: shown.prefix(32)), seed: self.salt)
         if let known = self.known.withLockedValue({ $0.people[hash] }), known.text.isEqual(to: shown) {
             var host = known.host

@@ -2,15 +2,19 @@ import ApusConfiguration
 import HTTPWire
 import Routing
 
-/// The gates of one listener: routes with the same rules share one.
+/// A listener's OIDC authenticators.
+///
+/// Routes with the same rules share one.
 struct SignInGates: Sendable {
-    /// A client whose paths the listener answers, and for which hosts.
+    /// An OIDC client and the hosts on which its callback and logout paths are served.
     struct Site {
         fileprivate let steps: SignInSteps
         /// A set for each group of routes; nil for all hosts.
         fileprivate var hosts: [Set<Route.Host>]?
 
-        /// One for each client of a group of routes; `access`: The rules of each route.
+        /// Returns one site per OIDC client in a route group.
+        ///
+        /// `access` holds each route's policy.
         static func all(of routes: [Route], _ access: [RouteAccess?]) -> [Self] {
             var sites: [Self] = []
             for (route, rules) in zip(routes, access) {
@@ -26,7 +30,7 @@ struct SignInGates: Sendable {
 
     private let all: SignIns
     private var gates: [SignInGate] = []
-    /// One for each client.
+    /// One site per OIDC client.
     private var sites: [Site] = []
 
     /// Nil where no listener has `openid`.
@@ -42,7 +46,7 @@ struct SignInGates: Sendable {
         return gate
     }
 
-    /// Has the listener answer at the sites of all its groups of routes, and at no others.
+    /// Replaces the served sites with those of all route groups.
     mutating func answer(at sites: [Site]) {
         self.sites = []
         for site in sites {
@@ -54,7 +58,9 @@ struct SignInGates: Sendable {
         }
     }
 
-    /// The clients at whose `callback` or `sign_out` a request is; other sites may have such paths of their own.
+    /// Returns the flows whose `callback` or `sign_out` path and host match a request.
+    ///
+    /// Other hosts may use those paths freely.
     func steps(askedBy request: RequestView) -> [SignInSteps] {
         var found: [SignInSteps] = []
         for site in self.sites where site.steps.step(at: request.path) != nil {

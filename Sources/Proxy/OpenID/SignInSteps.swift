@@ -7,18 +7,18 @@ import NIOCore
 import Routing
 import Sharing
 
-/// The answers by which a browser goes to the provider, comes back, and signs out.
+/// The browser side of the OIDC authorization code flow: login redirect, callback and logout.
 final class SignInSteps: Sendable {
     enum Step { case callback, signOut }
 
-    /// What the steps need of a request, whose bytes are gone when the provider has answered.
+    /// A copy of the request data that the flow needs, since the head is released before the provider responds.
     struct Visit: Sendable {
         private static let fields = (referer: RequestField("referer"), site: RequestField("sec-fetch-site"))
 
         let host: String
         /// Scheme and host.
         let origin: String
-        /// Path and query of the page that the person is to come back to.
+        /// The path and query to return to after login.
         let target: String
         let isOfOtherSite: Bool
         let cookies: SignInCookies
@@ -31,7 +31,7 @@ final class SignInSteps: Sendable {
             let origin = "\(request.client.scheme)://\(self.host)"
             var target =
                 Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
-            // What a form has sent is lost, so the person comes back to the form.
+            // A form submission cannot be replayed, so return to the form's page.
             let referer = Self.fields.referer.withFirst(in: request, text)
             if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
                 target = Array(referer.utf8.dropFirst(origin.utf8.count))
@@ -47,9 +47,11 @@ final class SignInSteps: Sendable {
         }
     }
 
-    /// Parameters of the callback that logs and traces do not get.
+    /// The callback parameters that are removed from logs and traces.
     static let secretParameters: Set<[UInt8]> = Set(["code", "state", "session_state"].map { Array($0.utf8) })
-    /// Bytes of a target within `state`; a longer one waits in a cookie, since providers limit the length of their URLs.
+    /// The longest return target stored in `state`.
+    ///
+    /// Longer ones go in a cookie, since providers limit URL length.
     private static let targetSizeMax = 600
 
     let keeper: SessionKeeper
@@ -72,28 +74,28 @@ final class SignInSteps: Sendable {
         return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
     }
 
-    /// Answers a request for a step of one of these clients.
+    /// Handles a callback or logout request for whichever client it belongs to.
     static func answer(_ step: Step, _ visit: Visit, by clients: [SignInSteps]) async -> Authentication.Verdict {
         for steps in clients {
             if step == .callback, let attempt = steps.attempt(of: visit) { return await steps.complete(attempt, visit) }
             if step == .signOut, visit.cookies[steps.keeper.seal.mark] != nil { return await steps.signOut(visit) }
         }
-        if step == .signOut { return .answered(self.signedOut(cookies: []), cause: "nobody was signed in") }
-        let advice = "It was begun in another browser, or this one keeps no cookies. They need https."
+        if step == .signOut { return .answered(self.signedOut(cookies: []), cause: "no active session") }
+        let advice = "It was started in another browser, or cookies are blocked. Cookies require HTTPS."
         return self.failure(
             400,
-            "This sign-in cannot go on",
+            "This sign-in cannot be completed",
             advice,
             again: "/",
-            cause: "the state is not this browser's"
+            cause: "state does not match the browser's cookie"
         )
     }
 
-    // MARK: To the provider
+    // MARK: Login redirect
 
-    /// Leads a browser to the provider.
+    /// Redirects a browser to the provider's authorization endpoint.
     ///
-    /// `state` can be opened only with a random cookie of that browser. Tabs share it, but for those that begin at one moment.
+    /// `state` is bound to a random cookie of that browser. Tabs share the cookie unless they start at the same moment.
     func begin(_ visit: Visit) async -> Authentication.Verdict {
         let facts: ProviderFacts
         do throws(SignInFault) { facts = try await self.keeper.provider.presentFacts() } catch {
@@ -132,7 +134,7 @@ final class SignInSteps: Sendable {
         visit.origin + String(decoding: self.paths.callback, as: UTF8.self)
     }
 
-    // MARK: Back from it
+    // MARK: Callback
 
     private func attempt(of visit: Visit) -> SignInAttempt? {
         guard let state = visit.query["state"].map({ Array($0.utf8) }) else { return nil }
@@ -149,21 +151,21 @@ final class SignInSteps: Sendable {
         {
             (target, cookies) = (String(decoding: bytes, as: UTF8.self), [SignInCookies.field("page", [], seconds: 0)])
         }
-        // The code is not used: who is signed in gets the page, and anybody else a new sign-in.
+        // Ignore the code and redirect: a logged-in user gets the page, and anyone else starts a new login.
         guard WallClock.milliseconds < attempt.began + SignInAttempt.lifetime, !self.keeper.isUsed(attempt) else {
             return .answered(
                 Self.redirect(to: visit.origin + target, cookies: cookies),
-                cause: "the state is old or used"
+                cause: "state expired or already used"
             )
         }
         do throws(SignInFault) {
             guard try await self.keeper.provider.facts().isSender(visit.query["iss"]) else {
-                throw .refused("the answer is of another issuer")
+                throw .refused("issuer mismatch in callback")
             }
             guard visit.query["error"] == nil, let code = visit.query["code"] else {
                 let code = SignInFault.code(visit.query["error"] ?? "no_code")
                 let isAway = code == "server_error" || code == "temporarily_unavailable"
-                throw isAway ? .unavailable("the provider says \(code)") : .refused("the provider says \(code)")
+                throw isAway ? .unavailable("provider returned \(code)") : .refused("provider returned \(code)")
             }
             let session = try await self.keeper.begin(
                 attempt,
@@ -180,7 +182,7 @@ final class SignInSteps: Sendable {
         }
     }
 
-    /// The field that sets a session's cookie.
+    /// Returns the `Set-Cookie` header for a session.
     func field(for session: SignInSession, at host: String) -> FieldLine {
         SignInCookies.field(
             self.keeper.seal.mark,
@@ -189,21 +191,21 @@ final class SignInSteps: Sendable {
         )
     }
 
-    // MARK: Leaving
+    // MARK: Logout
 
     private func signOut(_ visit: Visit) async -> Authentication.Verdict {
         guard !visit.isOfOtherSite else {
             let page = Self.page(
                 200,
                 "Sign out?",
-                "A page of another site has sent you here.",
+                "Another site sent you to this page.",
                 link: ("Sign out", self.signOutPath)
             )
-            return .answered(page, cause: "another site asks to sign out")
+            return .answered(page, cause: "cross-site logout needs confirmation")
         }
         let cookies = [SignInCookies.field(self.keeper.seal.mark, [], seconds: 0)]
         guard let shown = visit.cookies[self.keeper.seal.mark].flatMap({ self.keeper.open($0, at: visit.host) }) else {
-            return .answered(Self.signedOut(cookies: cookies), cause: "nobody was signed in")
+            return .answered(Self.signedOut(cookies: cookies), cause: "no active session")
         }
         let (session, provider) = (self.keeper.whole(shown, at: visit.host), self.keeper.provider)
         await self.keeper.end(session)
@@ -217,15 +219,15 @@ final class SignInSteps: Sendable {
 
     private var signOutPath: String { String(decoding: self.paths.signOut, as: UTF8.self) }
 
-    // MARK: Answers
+    // MARK: Responses
 
     func forbidden(_ user: String) -> RouteAnswer {
-        let advice = "You are signed in as \(user). If you should be able to, ask whoever runs this site."
+        let advice = "You are signed in as \(user). If you need access, contact the site administrator."
         return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
     }
 
     private static func signedOut(cookies: [FieldLine]) -> RouteAnswer {
-        let advice = "The service that signed you in may still know you."
+        let advice = "You may still be signed in to your identity provider."
         return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
     }
 
@@ -239,14 +241,14 @@ final class SignInSteps: Sendable {
                 cause: fault.text
             )
         }
-        let advice = "The service that signs you in does not answer as it should. Please try again in a few minutes."
+        let advice = "The identity provider is unavailable. Please try again in a few minutes."
         return self.failure(503, "Signing in is not possible right now", advice, again: target, cause: fault.text)
     }
 
     private static func failure(_ status: Int, _ title: String, _ advice: String, again target: String, cause: String)
         -> Authentication.Verdict
     {
-        // A path that begins with two slashes would be another host.
+        // The `/.` prefix keeps a path that starts with `//` from being read as a host.
         .answered(self.page(status, title, advice, link: ("Try again", "/." + target)), cause: cause)
     }
 
@@ -272,7 +274,7 @@ final class SignInSteps: Sendable {
         )
     }
 
-    /// 303, so that no browser sends a form's content again (RFC 9700 section 4.12).
+    /// Redirects with 303, so that browsers do not resubmit a form (RFC 9700 section 4.12).
     private static func redirect(to url: String, cookies: [FieldLine]) -> RouteAnswer {
         self.answer(303, cookies + [("Location", Array(url.utf8))], body: "")
     }

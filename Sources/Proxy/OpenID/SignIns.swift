@@ -8,12 +8,11 @@ import NIOCore
 package import Sharing
 package import Statistics
 
-/// Asks the member whose turn it is to refresh a session.
+/// Asks the responsible cluster member to refresh an OIDC session.
 package struct RefreshRequest: Packable, Sendable {
-    /// That of the client; see ``SignInSeal/mark``.
+    /// Identifies the OIDC client, as derived by its ``SignInSeal``.
     var mark = ""
     var host = ""
-    /// The session, sealed.
     var text: [UInt8] = []
 
     package init() {}
@@ -25,15 +24,15 @@ package struct RefreshRequest: Packable, Sendable {
     }
 }
 
-/// The other members, as sessions need them.
+/// The cluster operations that OIDC sessions need.
 package protocol SessionMembers: Sendable {
-    /// Has another member refresh a session; returns what that has of it, and nil where it is this node's turn.
+    /// Delegates a refresh and returns that member's entries for the session, or nil if this node is responsible.
     func delegate(_ request: RefreshRequest, of session: SharedKey) async -> [KeyedEntry]?
-    /// Returns when the members have these.
+    /// Replicates entries, and returns once the members have them.
     func send(_ records: [KeyedEntry]) async
 }
 
-/// All that a node has for `openid`, across reloads.
+/// A node's OIDC state, which survives reloads.
 package final class SignIns: Sendable {
     private struct State {
         var secrets: [SymmetricKey] = []
@@ -45,9 +44,11 @@ package final class SignIns: Sendable {
         weak var keeper: SessionKeeper?
     }
 
-    /// What the cluster knows of sessions beyond their cookies; see ``SessionKeeper``.
+    /// The replicated session table; see ``SessionKeeper``.
     package let table = SharedTable(entries: 192_000, bytes: 128 << 20, seed: .random(in: 1 ... .max))
-    /// Sessions that this node refreshes, and those that it waits for; a session may have two keepers around a reload.
+    /// The sessions that this node is refreshing or waiting for.
+    ///
+    /// A session may have two managers during a reload.
     let busy = NIOLockedValueBox<(own: Set<SharedKey>, awaited: Set<SharedKey>)>(([], []))
     private let keySource: QUICShared.KeySource?
     private let eventLoop: any EventLoop
@@ -58,22 +59,26 @@ package final class SignIns: Sendable {
         (self.keySource, self.eventLoop, self.logger) = (keys, eventLoop, logger)
     }
 
-    /// Nil lets go of them.
+    /// Sets the cluster peers.
+    ///
+    /// Nil releases them.
     package func use(_ members: (any SessionMembers)?) { self.state.withLockedValue { $0.members = members } }
 
     var members: (any SessionMembers)? { self.state.withLockedValue { $0.members } }
 
-    /// Reads the keys for the routes of a configuration that are built next; may block.
+    /// Reads the cookie keys for the configuration about to be compiled.
+    ///
+    /// May block.
     func readKeys(for configuration: Configuration) throws {
         let isUsed = configuration.listeners.contains(where: \.hasOpenID)
         let secrets = isUsed ? try self.keySource?(configuration).keys.map(\.secret) : nil
         self.state.withLockedValue { $0.secrets = secrets ?? [] }
     }
 
-    /// Whether browsers may have its cookies, which no listener passes on then.
+    /// Whether any listener uses OIDC, in which case all listeners strip its cookies.
     var isUsed: Bool { self.state.withLockedValue { !$0.secrets.isEmpty } }
 
-    /// The same object for all routes of a client, as long as the keys stay.
+    /// Returns the manager shared by all routes of an OIDC client, until the keys change.
     func keeper(of client: Route.OpenID.Client) -> SessionKeeper {
         self.state.withLockedValue { state in
             state.keepers.removeAll { $0.keeper == nil }
@@ -86,7 +91,7 @@ package final class SignIns: Sendable {
         }
     }
 
-    /// Begins a refresh that a member asks for, and returns what is known of the session; nil where this node cannot read it.
+    /// Starts a refresh for another member and returns the session's entries, or nil if it cannot be opened.
     package func answer(_ request: RefreshRequest) -> [KeyedEntry]? {
         let keepers = self.state.withLockedValue { $0.keepers.compactMap(\.keeper) }
         return keepers.last { $0.seal.mark == request.mark }?.refreshForMember(request)

@@ -1,6 +1,6 @@
 import Balancing
 
-/// What a pool decided for one request.
+/// The result of picking a backend.
 enum BackendPick: ~Copyable {
     case backend(Lease)
     /// All backends that could serve the request are at their limits: waiting may help.
@@ -9,15 +9,16 @@ enum BackendPick: ~Copyable {
     case none
 }
 
-/// The backends that one request was offered to, so that a retry goes elsewhere.
+/// The backends that a request has tried, which retries avoid.
 struct TriedBackends {
-    /// Empty for nearly all requests, which then takes no memory.
+    /// Empty, and so unallocated, for nearly all requests.
     private var backends: [LoopBackend] = []
 
-    /// Whether nothing was tried yet.
     var isEmpty: Bool { self.backends.isEmpty }
 
-    /// Remembers a backend; false when there is no room for it: the request should be given up.
+    /// Adds a backend.
+    ///
+    /// Returns false if the set is full and the request should fail.
     @discardableResult
     mutating func insert(_ backend: LoopBackend) -> Bool {
         if self.contains(backend) { return true }
@@ -28,7 +29,7 @@ struct TriedBackends {
 
     func contains(_ backend: LoopBackend) -> Bool { self.backends.contains { $0 === backend } }
 
-    /// The same by the indices that the backends have now, as picks need them; backends that have left the pool are left out.
+    /// The current indices of the tried backends that are still in the pool.
     var indices: Tried {
         var tried = Tried()
         for backend in self.backends { if let index = backend.index { tried.insert(index) } }

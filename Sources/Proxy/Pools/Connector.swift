@@ -1,18 +1,18 @@
 import EventLoops
 import NIOCore
 
-/// Opens connections to backends; tests may use another one.
+/// Opens connections to backends.
+///
+/// Tests subclass it.
 class Connector {
-    /// Begins to connect to an address; on the worker's event loop.
-    ///
-    /// The connection's user is told how that ends.
+    /// Starts connecting on the worker's event loop, and reports the result to the connection's delegate.
     ///
     /// - Parameters:
-    ///   - address: Where to.
-    ///   - tls: What is spoken there; nil for a backend that speaks without TLS.
-    ///   - header: What is sent before the handshake; nil for nothing.
-    ///   - worker: Whose event loop gets the connection.
-    /// - Returns: The connection, which has no user yet.
+    ///   - address: The backend address.
+    ///   - tls: The TLS state, or nil for plaintext.
+    ///   - header: Bytes to send before the TLS handshake, if any.
+    ///   - worker: The worker that owns the connection.
+    /// - Returns: The connection, which has no delegate yet.
     func connect(
         to address: SocketAddress,
         by tls: SecuredConnection?,

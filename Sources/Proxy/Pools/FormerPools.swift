@@ -1,9 +1,11 @@
 import ApusConfiguration
 import Backends
 
-/// The pools that a reload may change or remove, as they are before it.
+/// The previous state of the pools that a reload may change or remove.
 struct FormerPools: Sendable {
-    /// The indices of the new pools that the reload looks at; at all others the pools stay as they are.
+    /// The indices of the new pools that may have changed.
+    ///
+    /// All others stay as they are.
     let indices: [Int]
     private var byName: [String: (pool: Pool, supervisor: PoolSupervisor)] = [:]
 
@@ -17,7 +19,7 @@ struct FormerPools: Sendable {
 
     subscript(name: String) -> (pool: Pool, supervisor: PoolSupervisor)? { self.byName[name] }
 
-    /// Their supervisors that are not among these.
+    /// Returns the previous supervisors that are not in `staying`.
     func supervisors(except staying: [PoolSupervisor]) -> [PoolSupervisor] {
         let kept = Set(staying.map { ObjectIdentifier($0) })
         return self.byName.values.map(\.supervisor).filter { !kept.contains(ObjectIdentifier($0)) }
@@ -28,9 +30,9 @@ struct FormerPools: Sendable {
         self[supervisor.shared.settings.name].flatMap { $0.supervisor === supervisor ? $0.pool : nil }
     }
 
-    /// The supervisor that can go on with a pool; nil when there is none, or when more than the list of backends has changed.
+    /// Returns the existing supervisor if only the pool's backend list has changed.
     ///
-    /// A backend that keeps its name and gets another address cannot be checked beside the old one.
+    /// A backend that keeps its name but changes address needs a new one, since both cannot be checked side by side.
     func supervisor(for pool: Pool) -> PoolSupervisor? {
         guard let former = self[pool.name], pool.isSame(as: former.pool) else { return nil }
         if pool.backends == former.pool.backends { return former.supervisor }

@@ -1,17 +1,16 @@
 import Backends
 
-/// A slot at a backend: as long as this value exists, one piece of work counts as in flight there.
+/// A slot at a backend, which counts one request as in flight for as long as the value exists.
 ///
-/// Requests, streams, sessions of UDP and mirrored requests all hold one. It cannot be copied, so it ends exactly once: when its
-/// last holder lets go of it. Then a request that waits may have the slot, at once and on the same event loop.
+/// HTTP requests, TCP streams, UDP sessions and mirrored requests all hold one. It is noncopyable, so it is released
+/// exactly once. A queued request may then take the slot immediately, on the same event loop.
 struct Lease: ~Copyable {
-    /// The pool that the work counts in.
     private(set) var pool: LoopPool
     private(set) var backend: LoopBackend
-    /// When it began, in nanoseconds of the monotonic clock.
+    /// When the lease was acquired, in monotonic nanoseconds.
     let began: UInt64
 
-    /// Takes over what the pool's table has counted already.
+    /// Wraps a slot that the pool's table has already counted.
     init(_ backend: LoopBackend, of pool: LoopPool, now: UInt64) {
         self.pool = pool
         self.backend = backend
@@ -21,7 +20,7 @@ struct Lease: ~Copyable {
 
     deinit { self.pool.leaseEnded(at: self.backend, began: self.began) }
 
-    /// Moves to the pool that a reload has put in the place of this one, where the same backend has another object.
+    /// Transfers the lease to the replacement pool and its object for the same backend, after a reload.
     mutating func move(to successor: LoopPool, _ backend: LoopBackend) {
         successor.takeOver(from: self.pool)
         self.pool = successor
@@ -29,7 +28,7 @@ struct Lease: ~Copyable {
     }
 }
 
-/// Requests of a pool that has a `max_connections` of its own: each takes a slot in that limit besides its backend's.
+/// The pool-wide `max_connections` limit, in which each request holds a slot as well.
 extension LoopPool {
     /// Moves one request from the limit of the pool before a reload to this one's; either pool may have none.
     fileprivate func takeOver(from old: LoopPool) {

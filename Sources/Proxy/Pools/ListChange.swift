@@ -3,11 +3,11 @@ import Backends
 import Health
 import NIOConcurrencyHelpers
 
-/// A reload that changes nothing about a pool but its list of backends.
+/// A reload that changes only a pool's backend list.
 struct ListChange: Sendable {
     let supervisor: PoolSupervisor
     let backends: [Pool.Backend]
-    /// The old list with the new backends, which are checked meanwhile and get no work yet.
+    /// The old list plus the new backends at weight 0, so that they are health-checked before they get traffic.
     let between: [Pool.Backend]
 
     init(_ supervisor: PoolSupervisor, from old: Pool, to new: Pool) {
@@ -22,10 +22,9 @@ struct ListChange: Sendable {
         self.between = old.backends + coming
     }
 
-    /// Whether backends are checked before they get work.
     var isChecked: Bool { self.supervisor.shared.pool.healthCheck != nil }
 
-    /// Whether a backend of the new list is usable, or the first results of all of them are there.
+    /// Whether a backend in the new list is up, or all have had their first health check.
     var canServe: Bool {
         let names = Set(self.backends.map(\.name))
         let all = zip(self.supervisor.shared.roster.backends, self.supervisor.shared.states.withLockedValue { $0 })

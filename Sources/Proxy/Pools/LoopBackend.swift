@@ -3,63 +3,67 @@ import Base
 import NIOCore
 import Statistics
 
-/// One backend of a pool as one event loop sees it: the connections that wait for work, and what was counted.
+/// A backend's idle connections and counters on one event loop.
 ///
-/// The object stays the same as long as the pool has the backend, whatever else comes and goes there. Code that works with the
-/// backend holds this object and not its index in the pool's list, which changes. Confined to its event loop.
+/// The object is stable while the backend stays in the pool, so hold it rather than its index, which changes. Confined
+/// to its event loop.
 final class LoopBackend: @unchecked Sendable {
     let shared: BackendShared
-    /// Its index in the pool's present list, which picks use; nil once it has left the pool.
+    /// The index in the pool's current list, or nil once the backend is removed.
     fileprivate(set) var index: Int?
-    /// Kept connections, the one used last at the end: a few warm ones serve, the others age.
+    /// Idle keep-alive connections in LIFO order, so that a few stay warm and the rest time out.
     var idle: [UpstreamHandler] = []
-    /// Kept connections for copies of other pools' requests.
+    /// Idle connections for mirrored requests.
     var idleMirrors: [MirrorConnection] = []
-    /// Connections of HTTP/2 that take exchanges.
+    /// The HTTP/2 connections that accept new streams.
     var connections: [UpstreamHTTP2] = []
-    /// Whether it has agreed on HTTP/1.1, in a pool whose backends choose.
+    /// Whether the backend chose HTTP/1.1 by ALPN.
     var speaksText = false
-    /// Whether it speaks HTTP/2 and takes no streams for other protocols, so that it is asked for these over HTTP/1.1.
+    /// Whether this HTTP/2 backend lacks extended CONNECT, so that upgrades use HTTP/1.1.
     var lacksTunnels = false
-    /// The limit on streams that it last announced: a new connection has exchanges before it announces one.
+    /// The backend's last advertised stream limit, used by new connections until their SETTINGS arrive.
     var streamLimit: Int?
-    /// How often all connections to it became outdated; a connection of another generation is not kept.
-    private(set) var generation: UInt32 = 0
-    /// Whether it has ever sent bytes on a TCP stream before the client did.
+    /// Incremented to invalidate all connections.
     ///
-    /// True stays for good. Nil until it has sent any bytes; false becomes nil again after a stream on which it sent none.
+    /// Those of an older generation are not reused.
+    private(set) var generation: UInt32 = 0
+    /// Whether the backend has ever sent data on a TCP stream before the client did.
+    ///
+    /// True is permanent. The value is nil until the backend sends data; false reverts to nil after a stream on which
+    /// it sent none.
     var speaksFirst: Bool?
-    /// Whether exchanges were last told to leave it, since it is down.
+    /// Whether exchanges have already been moved off this backend since it went down.
     var isLeft = false
-    /// Whether its streams were last told to end.
+    /// Whether the backend's TCP streams have already been told to close.
     var hasEndedStreams = false
-    /// Sessions that came while it got nothing new; nil before the first one.
+    /// The sticky sessions seen while the backend accepts no new work; nil before the first.
     @Boxed var sessions: RecentSessions?
     fileprivate var counter: BackendCounter
 
-    /// A backend without connections, whose counts go on from those of a counter.
+    /// Creates a backend with no connections, continuing from `counter`.
     init(_ shared: BackendShared, index: Int, counter: BackendCounter = BackendCounter()) {
         self.shared = shared
         self.index = index
         self.counter = counter
     }
 
-    /// What was counted; exchanges that end after the backend has left the pool count as those of former backends.
+    /// The backend's counters.
+    ///
+    /// After its removal, they go to the pool's total for removed backends.
     var counts: BackendCounts {
         get { self.counter.counts }
         set { self.counter.counts = newValue }
     }
 
-    /// How long its exchanges took; nil before the first one.
+    /// The exchange duration histogram; nil before the first exchange.
     var duration: DurationHistogram? { self.counter.duration }
 
-    /// Notes how long an exchange took that it has served.
     func recordDuration(nanoseconds: UInt64) {
         if self.counter.duration == nil { self.counter.duration = DurationHistogram() }
         self.counter.duration?.record(nanoseconds: nanoseconds)
     }
 
-    /// None of the connections so far serves another exchange.
+    /// Prevents the reuse of all existing connections.
     func renew() { self.generation &+= 1 }
 }
 
@@ -82,22 +86,22 @@ struct BackendCounts: Sendable, Equatable {
     }
 }
 
-/// Counts that several objects write to.
+/// A shared, mutable box for a backend's counters.
 final class BackendCounter {
     var counts = BackendCounts()
-    /// Made for the first exchange: many event loops never use most of a thousand backends.
+    /// Allocated on first use, since an event loop may never use most backends of a large pool.
     var duration: DurationHistogram?
 }
 
 /// The backends of a pool on one event loop, in the order of its list.
 struct LoopBackends {
     private(set) var present: [LoopBackend]
-    /// The number of the pool's list that this follows; see ``PoolRoster/number``.
+    /// The version of the ``PoolRoster`` that this list reflects.
     private var number: Int
-    /// What was counted at those that have left.
+    /// The accumulated counters of removed backends.
     private let former: BackendCounter
 
-    /// The backends of a list; counts go on where a pool had them before a reload.
+    /// Creates the list, carrying over counters from before a reload.
     init(_ roster: PoolRoster, previous: LoopBackends? = nil) {
         let former = previous?.former ?? BackendCounter()
         self.former = former
@@ -110,15 +114,14 @@ struct LoopBackends {
         for backend in known.values { backend.countWith(former) }
     }
 
-    /// What was counted at backends that have left.
     var formerCounts: BackendCounts { self.former.counts }
 
-    /// Takes over another list.
+    /// Switches to a new backend list.
     ///
-    /// - Returns: Those that have left.
+    /// - Returns: The removed backends.
     mutating func apply(_ roster: PoolRoster) -> [LoopBackend] {
         let before = self.present
-        // The list knows the indices in the one before it, which mostly is the present one.
+        // A roster knows the indices in its immediate predecessor, which is usually the current list.
         let isNext = roster.number == self.number + 1
         let known = isNext ? [:] : self.byIdentity
         self.number = roster.number
@@ -140,7 +143,7 @@ struct LoopBackends {
 }
 
 extension LoopBackend {
-    /// Moves its counts to a counter, and counts there from now on: so the sum of all never falls.
+    /// Merges the counts into `counter` and uses it from now on, so that the pool's totals never decrease.
     fileprivate func countWith(_ counter: BackendCounter) {
         counter.counts.add(self.counter.counts)
         self.counter = counter

@@ -4,13 +4,11 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// Connections to backends that serve only some requests: those that begin with a PROXY header are for the client that this names,
-/// those whose TLS was asked for a request's host are for that host, and those that a client may have logged in are for that
-/// client.
+/// Backend connections dedicated to one client (PROXY protocol, NTLM) or one host (per-request SNI).
 extension LoopPool {
-    /// Takes a kept connection to an exchange's backend that is for its client and for its host; nil when there is none.
+    /// Takes an idle connection that matches the exchange's backend, client and host, if any.
     ///
-    /// One that the client has logged in goes before one that nobody has.
+    /// A connection pinned to the client is preferred over an unpinned one.
     func leaseOwn(for exchange: Exchange) -> UpstreamHandler? {
         guard let backend = exchange.backend else { return nil }
         let route = self.settings.sendProxy == nil ? nil : Announcements.route(of: exchange, at: self)
@@ -25,14 +23,14 @@ extension LoopPool {
         return upstream
     }
 
-    /// The host that backends' TLS is asked for on behalf of a request with this head; nil where that is the backend's own name.
+    /// Returns the SNI name for a request, or nil if the pool uses the backend's name.
     func requestedHost(of head: ByteBuffer?) -> String? {
         guard self.settings.asksForHosts else { return nil }
         return head?.withUnsafeReadableBytes { RequestedName.inHead($0) }
     }
 
-    /// Closes the kept connection that was used the longest ago where as many are kept as may be: one for another client or host
-    /// is of no use to this one.
+    /// Closes the least recently used idle connection if the pool is full, since it may suit only another client or
+    /// host.
     func makeRoom(for upstream: UpstreamHandler) {
         guard upstream.backend.idle.count >= max(1, self.settings.keepalive),
             let oldest = self.takeOldestIdle(backend: upstream.backend)
@@ -40,7 +38,7 @@ extension LoopPool {
         oldest.close()
     }
 
-    /// A client has gone: closes the connections that were kept for it, which no other client may use.
+    /// Closes the idle connections whose PROXY header names a client that has disconnected.
     func dropAnnounced(route: ProxyHeader.AddressPair?) {
         for backend in self.backends {
             while let upstream = self.takeIdle(backend: backend, where: { $0.announcement?.route == route }) {

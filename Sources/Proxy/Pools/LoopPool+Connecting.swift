@@ -3,11 +3,11 @@ import Certificates
 import EventLoops
 import NIOCore
 
-/// New connections to backends, for one exchange at a time.
+/// Opening new backend connections.
 extension LoopPool {
-    /// Opens a connection for an exchange, which is told by `upstreamConnected` or `upstreamConnectFailed`.
+    /// Opens a connection and then calls the exchange's `upstreamConnected` or `upstreamConnectFailed`.
     ///
-    /// - Returns: False when the backend's address is not known.
+    /// - Returns: False if the backend's address is unknown.
     func connect(backend: LoopBackend, for exchange: Exchange) -> Bool {
         if let lane = self.lane(to: backend, for: exchange) {
             return self.openStream(lane, backend: backend, for: exchange)
@@ -18,7 +18,9 @@ extension LoopPool {
         return true
     }
 
-    /// Connects to one address of the backend; false when its TLS cannot begin.
+    /// Connects to one backend address.
+    ///
+    /// Returns false if TLS setup fails.
     private func connect(_ round: AddressRound, backend: LoopBackend, for exchange: Exchange) -> Bool {
         var tls: SecuredConnection?
         let host = self.requestedHost(of: exchange.requestHead)
@@ -35,9 +37,9 @@ extension LoopPool {
         return true
     }
 
-    /// An address could not be connected to: the exchange gets a connection to the backend's next one, if there is one.
+    /// Tries the backend's next address, if any, after a connect error.
     func connectFailed(_ upstream: UpstreamHandler, _ round: AddressRound, _ error: any Error) {
-        // The exchange is told when the last address has failed, and nothing of this one.
+        // The exchange is notified only when the last address fails.
         switch round.failed(error, now: self.worker.now) {
         case .next(let rest):
             guard let exchange = upstream.exchange else { return }
@@ -51,7 +53,7 @@ extension LoopPool {
         }
     }
 
-    /// A connection is ready for requests, or could not be opened.
+    /// Hands a new connection or its error to the exchange, or pools the connection if the exchange has ended.
     func connectEnded(_ upstream: UpstreamHandler, _ result: Result<Void, any Error>) {
         if case .success = result { upstream.opened() }
         switch (result, upstream.exchange) {

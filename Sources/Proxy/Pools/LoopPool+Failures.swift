@@ -4,7 +4,7 @@ import Health
 import NIOCore
 import Routing
 
-/// Passive health: what live traffic shows about backends.
+/// Passive health checks, based on live traffic.
 extension LoopPool {
     func recordOutcome(status: Int, backend: LoopBackend, of exchange: Exchange) {
         if status >= 500 {
@@ -14,16 +14,15 @@ extension LoopPool {
         }
     }
 
-    /// A backend answered, and not with an error of its own.
+    /// Resets the backend's count of consecutive failures.
     func recordSuccess(backend: LoopBackend) {
         backend.shared.streak.recordSuccess()
     }
 
-    /// A backend failed.
+    /// Records a backend failure.
     ///
-    /// A failure that does not count by the pool's rules changes nothing about the backend's health: it is no success either.
-    ///
-    /// `request`: The ``RequestMark`` of the request that failed; asked only where it matters.
+    /// A failure that the pool's rules ignore counts as neither failure nor success for health. `request` is the failed
+    /// request's ``RequestMark``, evaluated only if needed.
     func recordFailure(_ failure: BackendFailure, backend: LoopBackend, of request: @autoclosure () -> UInt64) {
         backend.counts.failures &+= 1
         backend.shared.requestFailed(failure)
@@ -44,7 +43,7 @@ extension LoopPool {
         if isReached { self.shared.failuresReached(backend: backend.shared, failure) }
     }
 
-    /// No connection to a backend came about, or one broke.
+    /// Records a connect error or a broken connection.
     func recordFailure(_ reason: AnswerReason, backend: LoopBackend) {
         self.recordFailure(.connection(reason), backend: backend, of: 0)
     }

@@ -5,7 +5,7 @@ import Health
 import NIOCore
 import NIOPosix
 
-/// A pool as one event loop sees it: the published pick table, its kept connections, its waiting requests, its counts.
+/// A pool's state on one event loop: the pick table, idle connections, request queue and metrics.
 ///
 /// Confined to its event loop.
 final class LoopPool: @unchecked Sendable {
@@ -15,49 +15,51 @@ final class LoopPool: @unchecked Sendable {
     let settings: PoolSettings
     /// The newest snapshot; replaced whole by ``publish(_:)``.
     private var snapshot: PoolSnapshot
-    /// The same, for other types.
+    /// Read-only access to the snapshot for other types.
     var present: PoolSnapshot { self.snapshot }
-    /// The list of backends that the snapshot is about.
+    /// The snapshot's backend list.
     var roster: PoolRoster { self.snapshot.roster }
-    /// The same backends as this event loop sees them; nil until it needs one, since thousands of pools may never have work here.
+    /// This loop's backend objects, created on first use because thousands of pools may never get traffic here.
     private var list: LoopBackends?
-    /// Whether the last snapshot had all backends in use, and nothing that was to leave them.
+    /// Whether the last snapshot had every backend in service and nothing to move off them.
     private var isCalm = false
     var metrics: PoolMetrics
     var retryBudget: RetryBudget
     private let waiters = WaitingList()
     private var isServing = false
-    /// Requests that wait for a backend to come back; made for the first one.
+    /// The requests waiting for a backend to recover; created on first use.
     var returnWatch: ReturnWatch?
-    /// For copies of other pools' requests; made for the first one.
+    /// Sends requests mirrored to this pool; created on first use.
     private var mirrorLane: MirrorLane?
-    /// The connections in a pool whose backends speak HTTP/2, or may; nil in others.
+    /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
     private(set) var http2: HTTP2Lane?
 
-    /// Whether kept connections serve only some requests: by the pool's settings, or since a client has logged one in.
+    /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
     var keepsApart: Bool
 
-    /// Whether a reload put another in its place: it finishes what it has and keeps no connection.
+    /// Whether a reload has replaced this pool.
+    ///
+    /// It finishes its requests and pools no connections.
     private(set) var isRetired = false
 
-    /// `previous`: What a pool of this name was before a reload, whose counts go on.
+    /// Creates a pool, carrying over the metrics of the `previous` pool of that name.
     init(worker: Worker, shared: PoolShared, snapshot: PoolSnapshot, previous: LoopPool? = nil) {
         self.worker = worker
         self.shared = shared
         self.settings = shared.settings
         self.keepsApart = shared.settings.keepsApart
         self.snapshot = snapshot
-        // What is still under way at the previous one is counted here, too.
+        // Share the counters, so that requests still running on the previous pool are counted here.
         self.list = previous.map { LoopBackends(snapshot.roster, previous: $0.list ?? $0.makeList()) }
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(percent: shared.settings.retryBudget, loops: worker.loopCount)
         if shared.settings.isHTTP2 || shared.settings.agreesOnProtocol { self.http2 = HTTP2Lane(pool: self) }
     }
 
-    /// The backends of the present list, in its order.
+    /// The current backends, in order.
     var backends: [LoopBackend] { self.list?.present ?? self.makeList().present }
 
-    /// The same where this event loop has needed any; else none has a connection, an exchange or a count here.
+    /// The current backends, or none if this loop has never used the pool.
     var usedBackends: [LoopBackend] { self.list?.present ?? [] }
 
     @inline(never)
@@ -72,10 +74,10 @@ final class LoopPool: @unchecked Sendable {
         return list
     }
 
-    /// What was counted at backends that have left the pool.
+    /// The accumulated counters of removed backends.
     var formerCounts: BackendCounts { self.list?.formerCounts ?? BackendCounts() }
 
-    /// Replaces the snapshot; waiting requests may find a backend by that, or learn that there is none.
+    /// Installs a new snapshot and retries queued requests against it.
     func publish(_ snapshot: PoolSnapshot) {
         let roster = self.snapshot.roster
         self.snapshot = snapshot
@@ -89,7 +91,7 @@ final class LoopPool: @unchecked Sendable {
         if snapshot.isUsable.contains(true) { self.returnWatch?.tryFirst() }
     }
 
-    /// Removes kept connections, exchanges and streams from backends that are not to have them any more.
+    /// Removes idle connections, exchanges and TCP streams from backends that should no longer have them.
     private func leaveBackends() {
         for (index, backend) in self.usedBackends.enumerated() where !self.snapshot.keepsConnections[index] {
             self.dropIdle(backend)
@@ -103,19 +105,20 @@ final class LoopPool: @unchecked Sendable {
         }
     }
 
-    /// Whether streams at a backend are to end.
+    /// Whether TCP streams to a backend must be closed.
     ///
-    /// A stream that is only connecting has to ask, too, since nothing would end it later.
+    /// A stream that is still connecting must check this too, since nothing would close it later.
     func endsStreams(at backend: LoopBackend) -> Bool { backend.index.map { self.snapshot.endsStreams[$0] } ?? true }
 
-    /// A backend has left the pool: what is under way there ends by itself.
+    /// Cleans up after a removed backend.
+    ///
+    /// Its active requests run to completion.
     private func part(with backend: LoopBackend) {
         self.dropIdle(backend)
         for listener in self.worker.listeners { listener.streamCounters.part(with: backend.shared) }
     }
 
-    /// Moves exchanges away from backends that went down since the last call: a backend that hangs would keep its requests until
-    /// their timeout.
+    /// Fails over exchanges from newly down backends, since a hung backend would hold them until they time out.
     func leaveDeadBackends() {
         for (index, backend) in self.usedBackends.enumerated() {
             let isLeft = self.snapshot.mustLeave(index)
@@ -125,19 +128,18 @@ final class LoopPool: @unchecked Sendable {
         }
     }
 
-    /// A reload has put `successor` in this pool's place, or nothing: requests that wait here go there.
+    /// Retires the pool after a reload, moving queued requests to its successor, if any.
     func retire(successor: LoopPool?) {
         self.isRetired = true
         self.dropAllIdle()
         while let client = self.waiters.first ?? self.returnWatch?.first { client.move(to: successor) }
-        // Event loops apply a reload one after the other: requests that wait on those that have done so were not told of slots
-        // that became free here.
+        // Loops apply a reload one by one, so requests queued on updated loops have missed the slots freed here.
         self.roomCame()
     }
 
     // MARK: Connections
 
-    /// Takes a kept connection to a backend, the one used last; nil when there is none.
+    /// Takes the most recently used idle connection to a backend, if any.
     func leaseIdle(backend: LoopBackend) -> UpstreamHandler? {
         while let upstream = backend.idle.popLast() {
             self.leftIdle(upstream)
@@ -149,18 +151,18 @@ final class LoopPool: @unchecked Sendable {
         return nil
     }
 
-    /// Takes the kept connection used last of those to a backend that a condition holds for.
+    /// Takes the most recently used idle connection that matches a condition.
     func takeIdle(backend: LoopBackend, where isMeant: (UpstreamHandler) -> Bool) -> UpstreamHandler? {
         guard let index = backend.idle.lastIndex(where: isMeant) else { return nil }
         return self.leftIdle(backend.idle.remove(at: index))
     }
 
-    /// Takes the kept connection to a backend that was used the longest ago.
+    /// Takes the least recently used idle connection.
     func takeOldestIdle(backend: LoopBackend) -> UpstreamHandler? {
         backend.idle.isEmpty ? nil : self.leftIdle(backend.idle.removeFirst())
     }
 
-    /// Notes that a connection is not among the kept ones any more.
+    /// Updates the count of extra connections when one stops being idle.
     @discardableResult
     private func leftIdle(_ upstream: UpstreamHandler) -> UpstreamHandler {
         if upstream.isExtra {
@@ -170,12 +172,12 @@ final class LoopPool: @unchecked Sendable {
         return upstream
     }
 
-    /// Nanoseconds for which a connection beyond the pool's `keepalive` is kept: as many clients may send requests again at once.
+    /// The idle timeout in nanoseconds for connections beyond the `keepalive` limit, which absorbs bursts.
     private static let extraTime: UInt64 = 1_000_000_000
 
-    /// Keeps a connection for the next exchange, for a moment only where enough are kept.
+    /// Keeps a connection alive for reuse, but only briefly if it exceeds the `keepalive` limit.
     ///
-    /// One that a client has logged in is kept for its whole time: no other can stand in for it.
+    /// A pinned connection always gets the full timeout, since no other can replace it.
     func keep(_ upstream: UpstreamHandler, now: UInt64) {
         upstream.exchange = nil
         if self.settings.keepsApart, !upstream.isStream { self.makeRoom(for: upstream) }
@@ -200,26 +202,25 @@ final class LoopPool: @unchecked Sendable {
         upstream.resumeReading()
     }
 
-    /// Forgets a kept connection that ended.
+    /// Removes an idle connection that has closed.
     func removeIdle(_ upstream: UpstreamHandler) {
         if let index = upstream.backend.idle.lastIndex(where: { $0 === upstream }) {
             self.leftIdle(upstream.backend.idle.remove(at: index))
         }
     }
 
-    /// Closes the kept connections of one backend.
+    /// Closes a backend's idle connections.
     func dropIdle(_ backend: LoopBackend) {
         let connections = backend.idle
         backend.idle = []
         for upstream in connections { self.leftIdle(upstream).close() }
         self.mirrorLane?.dropIdle(backend)
         self.http2?.drop(backend)
-        // The backend may come back as another program, which speaks other protocols.
+        // The backend may restart with different protocol support.
         backend.speaksText = false
         backend.lacksTunnels = false
     }
 
-    /// The lane for copies of other pools' requests.
     func useMirrorLane() -> MirrorLane {
         if let lane = self.mirrorLane { return lane }
         let lane = MirrorLane(pool: self)
@@ -231,24 +232,23 @@ final class LoopPool: @unchecked Sendable {
         for backend in self.usedBackends { self.dropIdle(backend) }
     }
 
-    /// The certificates that backends must have, or this node's own, have changed: none of the connections so far serves another
-    /// exchange.
+    /// Prevents the reuse of all existing connections after the CA or client certificate changes.
     func renewConnections() {
         for backend in self.usedBackends { self.renewConnections(to: backend) }
     }
 
-    /// A backend has another address now: none of the connections to it so far serves another exchange.
+    /// Prevents the reuse of existing connections to a backend, such as after an address change.
     func renewConnections(to backend: LoopBackend) {
         backend.renew()
         self.dropIdle(backend)
     }
 
-    /// Connections to a backend that wait for an exchange now.
+    /// Returns the number of idle HTTP/1.1 and HTTP/2 connections to a backend.
     func idleCount(of backend: LoopBackend) -> Int {
         backend.idle.count + backend.connections.count(where: \.isIdle)
     }
 
-    /// Whether a connection to a backend may wait for the next exchange.
+    /// Whether connections to a backend may be kept idle.
     func mayKeep(backend: LoopBackend) -> Bool {
         guard let index = backend.index, self.settings.keepalive > 0 else { return false }
         return self.snapshot.keepsConnections[index] && !self.worker.isStopped && !self.isRetired
@@ -263,10 +263,12 @@ final class LoopPool: @unchecked Sendable {
         return self.lease(pick, now: now)
     }
 
-    /// Takes a slot in the pool's own limit, which each request needs besides its backend's; false when waiting may help.
+    /// Takes a slot in the pool-wide limit, or returns false if the pool is full.
     func acquireSlot() -> Bool { self.shared.slots?.acquire() ?? true }
 
-    /// Turns a pick of the present table into a lease; a slot in the pool's own limit was taken before.
+    /// Converts a pick into a lease.
+    ///
+    /// The caller must already hold a pool-wide slot.
     func lease(_ pick: Pick, now: UInt64) -> BackendPick {
         switch pick {
         case .backend(let index):
@@ -281,7 +283,9 @@ final class LoopPool: @unchecked Sendable {
         }
     }
 
-    /// Something that counted as in flight at a backend is over; called by ``Lease`` alone.
+    /// Releases a backend slot.
+    ///
+    /// Only ``Lease`` calls this.
     func leaseEnded(at backend: LoopBackend, began: UInt64) {
         let load = backend.shared.load
         if self.roster.isCoordinated {
@@ -318,14 +322,14 @@ final class LoopPool: @unchecked Sendable {
     /// This pool, or the one that a reload has put in its place.
     var latest: LoopPool { self.isRetired ? self.successor ?? self : self }
 
-    /// A slot has become free: offers it to requests that wait, after a reload in the pool that has taken this one's place.
+    /// Offers a freed slot to the queued requests of this pool or its successor.
     private func roomCame() {
         let pool = self.isRetired ? self.successor : self
         guard let pool, pool.roster.hasLimits, pool.shared.someoneWaitsAfterRelease() else { return }
         pool.offerRoom()
     }
 
-    /// A slot may be free: lets the loop with the oldest waiting request try to take it.
+    /// Lets the loop with the oldest queued request try to take a free slot.
     func offerRoom() {
         guard let loop = self.shared.loopWithOldest(preferring: self.worker.index) else { return }
         if loop == self.worker.index {
@@ -346,9 +350,11 @@ final class LoopPool: @unchecked Sendable {
         self.worker.wakeWaiting(self.shared, loop: loop)
     }
 
-    /// Offers backends to waiting requests, the oldest first, until one finds no room; true when there may be some left.
+    /// Dispatches queued requests, oldest first, until the pool is full.
+    ///
+    /// Returns true if slots may remain.
     private func serveWaiting() -> Bool {
-        // Not reentrant: an attempt that fails at once frees its slot, and the loop that runs already finds it.
+        // Not reentrant: if an attempt fails immediately, the running loop reuses its slot.
         guard !self.isServing else { return false }
         self.isServing = true
         defer { self.isServing = false }
@@ -359,7 +365,7 @@ final class LoopPool: @unchecked Sendable {
             } else if client.tried.isEmpty {
                 return false
             } else {
-                // This request has tried the backends that have room; those behind it may use them.
+                // This request has already tried the backends with free slots, but later requests may use them.
                 candidate = client.waitingAfter
             }
         }

@@ -1,7 +1,9 @@
-/// A request or a stream that asks a pool for a backend, and may have to wait for one with room.
+/// A request or TCP stream that can wait in a pool's queue.
 protocol PoolClient: AnyObject {
     var tried: TriedBackends { get }
-    /// When it came, in nanoseconds of the monotonic clock: who waits the longest is served first.
+    /// The arrival time in monotonic nanoseconds.
+    ///
+    /// The oldest waiter is served first.
     var cameAt: UInt64 { get }
 
     // Links of the pool's queue.
@@ -9,14 +11,16 @@ protocol PoolClient: AnyObject {
     var waitingAfter: (any PoolClient)? { get set }
     var waitingBefore: (any PoolClient)? { get set }
 
-    /// Looks for a backend while it waits; false when there is none yet.
+    /// Tries to pick a backend again, and returns false to keep waiting.
     func retryPick() -> Bool
 
-    /// A reload has put another pool in the place of the one it waits for, or none.
+    /// Moves the waiter to the pool's replacement after a reload.
+    ///
+    /// Nil means that the pool was removed.
     func move(to successor: LoopPool?)
 }
 
-/// The links of a client in a pool's queue.
+/// The intrusive list links of a waiter in a pool's queue.
 struct QueueLinks {
     var isWaiting = false
     var after: (any PoolClient)?

@@ -1,10 +1,11 @@
 import Backends
 import EventLoops
 
-/// Requests of one event loop that wait for a backend of their pool to come back, as when the only one restarts.
+/// One event loop's requests that wait for a backend to recover, such as while the only backend restarts.
 ///
-/// Every 100 ms the oldest of them tries to connect. When a connection has lasted until the next time, all go on. So a backend that
-/// cannot be reached gets few connections, however many requests wait. Confined to its event loop.
+/// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
+/// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
+/// event loop.
 final class ReturnWatch: TimedObject {
     /// Nanoseconds between two attempts to connect.
     private static let interval: UInt64 = 100_000_000
@@ -12,7 +13,7 @@ final class ReturnWatch: TimedObject {
     private unowned(unsafe) let pool: LoopPool
     private let waiters = WaitingList()
     private var count = 0
-    /// Whether the last attempt to connect, of whatever request, has succeeded.
+    /// Whether the pool's last connection attempt succeeded.
     var isReached = false
 
     init(of pool: LoopPool) { self.pool = pool }
@@ -35,7 +36,7 @@ final class ReturnWatch: TimedObject {
     }
 
     override func deadlineReached(now: UInt64) {
-        // Each goes once: one that finds no backend waits on, and is the first again.
+        // Bound the loop: a request that finds no backend returns to the head of the queue.
         for _ in 0..<(self.isReached ? self.count : 1) { self.tryFirst() }
         if self.count > 0 { self.setTimer() }
     }
@@ -50,9 +51,9 @@ final class ReturnWatch: TimedObject {
 }
 
 extension LoopPool {
-    /// Lets a request wait for a backend to come back; false where too many wait, or the outage is too old for a restart.
+    /// Queues a request until a backend recovers.
     ///
-    /// `isAgain`: Whether it has waited before, and has looked for a backend since.
+    /// Returns false if the queue is full or the outage is too long for a restart.
     func awaitReturn(_ client: any PoolClient, isAgain: Bool, now: UInt64) -> Bool {
         let outage = self.shared.outage
         outage.note(now: now)
@@ -64,7 +65,7 @@ extension LoopPool {
         return true
     }
 
-    /// A connection to a backend came about.
+    /// Ends the outage after a successful connection.
     func backendReached() {
         self.shared.outage.end()
         self.returnWatch?.isReached = true

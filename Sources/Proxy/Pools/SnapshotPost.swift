@@ -6,11 +6,10 @@ import NIOCore
 /// Confined to the control event loop.
 final class SnapshotPost: @unchecked Sendable {
     private let workers: [Worker]
-    /// Snapshots that wait while several pools change at a time.
+    /// The snapshots collected during a batch.
     private var held: [(snapshot: PoolSnapshot, pool: PoolShared)] = []
     private var isHolding = false
 
-    /// Delivers to the event loops of these workers.
     init(to workers: [Worker]) {
         self.workers = workers
     }
@@ -21,7 +20,7 @@ final class SnapshotPost: @unchecked Sendable {
         if !self.isHolding { self.send() }
     }
 
-    /// Delivers all that `body` publishes together: waking an event loop is much of what a snapshot costs it.
+    /// Delivers everything that `body` publishes in one batch, since waking the event loops is much of the cost.
     func together(_ body: () -> Void) {
         self.isHolding = true
         body()
@@ -40,7 +39,9 @@ final class SnapshotPost: @unchecked Sendable {
 }
 
 extension [PoolSupervisor] {
-    /// Their present snapshots, by what event loops share of each pool; to be read on the control loop.
+    /// The current snapshots, keyed by ``PoolShared`` identity.
+    ///
+    /// Read this only on the control loop.
     var snapshots: [ObjectIdentifier: PoolSnapshot] {
         Dictionary(uniqueKeysWithValues: self.lazy.map { (ObjectIdentifier($0.shared), $0.snapshot) })
     }

@@ -5,7 +5,7 @@ import Gossip
 import Logging
 import NIOCore
 
-/// Makes the supervisors of pools, which deliver their snapshots to the event loops.
+/// Creates pool supervisors and connects them to the event loops.
 struct SupervisorMaker: Sendable {
     let workers: [Worker]
     let post: SnapshotPost
@@ -13,10 +13,10 @@ struct SupervisorMaker: Sendable {
     let surroundings: PoolSurroundings
     let logger: Logger
 
-    /// The supervisor of a pool that is not started yet.
+    /// Creates a supervisor without starting it.
     ///
-    /// `previous`: What supervised a pool of this name before a reload; what is known of backends that did not change is
-    /// taken over, so it must be called on the control loop then. `tls`: What was read for it.
+    /// It inherits the state of unchanged backends from `previous`, in which case this must be called on the control
+    /// loop.
     func make(
         _ pool: Pool,
         tls: BackendTLS?,

@@ -1,18 +1,17 @@
-/// The requests and connections of one event loop that wait for a backend with room, oldest first.
+/// One event loop's queue of requests and streams waiting for a backend, oldest first.
 ///
-/// Age counts from a request's head, so one that comes back from a backend that failed is before those that came after it.
+/// Age counts from arrival, so a retried request goes ahead of newer ones.
 ///
-/// A linked list through those that wait: leaving (a client gone, a timeout) takes constant time, entering too but for such
-/// requests, and neither takes memory. The list owns its members by the forward links; a member leaves the list before it
-/// goes away, so the other links need not be counted.
+/// The list is intrusive and never allocates. Removal is O(1), as is insertion except for retries. Forward links own
+/// the members; backward links are unowned, since members are removed before they are deallocated.
 final class WaitingList {
     private(set) var first: (any PoolClient)?
     private unowned(unsafe) var last: (any PoolClient)?
 
-    /// When the oldest of them came, in nanoseconds of the monotonic clock; the end of time when there is none.
+    /// The arrival time of the oldest waiter in monotonic nanoseconds, or `UInt64.max` if there is none.
     var oldest: UInt64 { self.first?.cameAt ?? .max }
 
-    /// Puts a client that is not in the list behind all that are as old or older.
+    /// Inserts a waiter, which must not be queued yet, in arrival order.
     func insert(_ client: any PoolClient) {
         client.isWaiting = true
         var before = self.last

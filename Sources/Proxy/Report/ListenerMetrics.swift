@@ -2,17 +2,17 @@ import Certificates
 import Routing
 import Statistics
 
-/// What one event loop counted for one listener; merged over the loops for reports.
+/// One listener's counters on one event loop, merged across loops for reports.
 struct ListenerMetrics: Sendable {
-    /// Client connections, or sessions of UDP, open now.
+    /// Open client connections or UDP sessions.
     var connections: Int = 0
-    /// Those of them that carry another protocol.
+    /// Open upgraded connections, such as WebSockets.
     var tunnels: Int = 0
     /// Client connections accepted, or sessions begun.
     var accepted: UInt64 = 0
     /// Failures to accept, such as too many open files.
     var acceptFailures: UInt64 = 0
-    /// Own answers and aborts before a pool was known, by ``AnswerReason``.
+    /// Local errors and aborts before a pool was chosen, indexed by ``AnswerReason``.
     var reasons: [UInt64] = Array(repeating: 0, count: AnswerReason.allCases.count)
     /// TLS handshakes that were completed.
     var handshakes: UInt64 = 0
@@ -21,13 +21,13 @@ struct ListenerMetrics: Sendable {
 
     /// Requests by ``HTTPVersion``.
     var versions = SIMD4<UInt64>()
-    /// Packets of HTTP/3, by ``QUICOutcome``.
+    /// QUIC packets, indexed by ``QUICOutcome``.
     private(set) var packets: [UInt64] = Array(repeating: 0, count: QUICOutcome.allCases.count)
 
-    /// What a listener of protocol udp has besides.
+    /// The counters of a UDP listener.
     var datagrams = DatagramMetrics()
 
-    /// Redirects and fixed answers of routes, by status.
+    /// Redirects and fixed responses, by status.
     private(set) var answers: [Int: UInt64] = [:]
 
     /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
@@ -37,7 +37,6 @@ struct ListenerMetrics: Sendable {
         self.packets[outcome.rawValue] &+= UInt64(count)
     }
 
-    /// Counts an answer that a route gave.
     mutating func countAnswer(status: Int) { self.answers[status, default: 0] &+= 1 }
 
     mutating func merge(_ other: ListenerMetrics) {
@@ -58,7 +57,7 @@ struct ListenerMetrics: Sendable {
 }
 
 extension ListenerReport {
-    /// Adds what event loops counted.
+    /// Fills in the merged event loop counters.
     mutating func add(_ metrics: ListenerMetrics) {
         self.connections = metrics.connections
         self.tunnels = metrics.tunnels

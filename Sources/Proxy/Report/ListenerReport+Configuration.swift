@@ -2,7 +2,7 @@ import ApusConfiguration
 import Statistics
 
 extension ListenerReport {
-    /// What a configuration says of a listener, in the words that operators see.
+    /// Describes a listener's configuration for operators.
     init(_ listener: Listener, pools: [String]) {
         self.init()
         self.name = listener.name
@@ -99,10 +99,10 @@ extension Route.Target {
         switch self {
         case .pool(let pool): pools[pool]
         case .split(let shares, _):
-            shares.map { "\($0.pool.map { pools[$0] } ?? "fixed answer") (\($0.weight))" }.joined(separator: ", ")
+            shares.map { "\($0.pool.map { pools[$0] } ?? "fixed response") (\($0.weight))" }.joined(separator: ", ")
         case .named(let text, _): text
         case .redirect: "redirect"
-        case .respond: "fixed answer"
+        case .respond: "fixed response"
         }
     }
 }

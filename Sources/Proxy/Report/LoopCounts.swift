@@ -4,20 +4,22 @@ import EventLoops
 import NIOCore
 import Statistics
 
-/// What event loops counted.
+/// Counters merged from all event loops.
 ///
-/// By name and not by index: while pools change, loops have different lists.
+/// They are keyed by name rather than index, since the loops' pool lists differ during a reload.
 struct LoopCounts: Sendable {
     var pools: [String: PoolMetrics] = [:]
-    /// By backend; each object is retained, so that no other can get the same identifier meanwhile.
+    /// Keyed by backend identity.
+    ///
+    /// Each entry retains its backend so that the identifier cannot be reused.
     var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
-    /// What was counted at backends that have left, by pool.
+    /// The counters of removed backends, by pool.
     var former: [String: BackendCounts] = [:]
     var listeners: [String: ListenerMetrics] = [:]
     var streams: [String: StreamTotals] = [:]
     var exchanges = 0
 
-    /// Asks all event loops at the same time.
+    /// Collects the counters from all event loops concurrently.
     init(of workers: [Worker], only selection: CountSelection) async {
         let parts = workers.map { worker in worker.eventLoop.submit { LoopPart(worker, only: selection) } }
         for part in parts {
@@ -42,7 +44,7 @@ struct LoopCounts: Sendable {
         self.exchanges += part.exchanges
     }
 
-    /// Counts backends as former ones that are in none of these lists any more, though an event loop still has them.
+    /// Counts backends as removed if they are in none of these lists, even if an event loop still has them.
     mutating func part(except rosters: [PoolRoster]) {
         guard !self.backends.isEmpty else { return }
         let present = Set(rosters.flatMap { $0.backends.map { ObjectIdentifier($0) } })
@@ -52,9 +54,9 @@ struct LoopCounts: Sendable {
     }
 }
 
-/// What event loops are asked for.
+/// The counters to collect from the event loops.
 struct CountSelection: Sendable {
-    /// The names of pools that follow each other in the node's list, and the index of the first one.
+    /// The names of consecutive pools, beginning at index `start`.
     var pools: [String] = []
     var start = 0
     /// Nil for all backends of these pools.
@@ -70,9 +72,9 @@ struct CountSelection: Sendable {
     }
 }
 
-/// What one event loop counted.
+/// A copy of one event loop's counters.
 ///
-/// The loop itself only copies: its requests would have to wait while counts of thousands of backends are added up.
+/// The loop only copies them, since summing thousands of backends there would delay requests.
 private struct LoopPart: Sendable {
     struct Pool: Sendable {
         let name: String
@@ -91,7 +93,7 @@ private struct LoopPart: Sendable {
             let backends = pool.usedBackends.compactMap { backend -> LoopBackendCounts? in
                 guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
                 let (idle, sessions) = (pool.idleCount(of: backend), backend.sessions?.count(now: now))
-                // Of thousands of backends an event loop has used few.
+                // Skip unused backends, which are the majority in a large pool.
                 guard backend.counts != BackendCounts() || backend.duration != nil || idle > 0 || sessions != nil
                 else { return nil }
                 return LoopBackendCounts(

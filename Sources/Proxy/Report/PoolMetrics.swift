@@ -2,25 +2,25 @@ import Backends
 import Routing
 import Statistics
 
-/// What one event loop counted for one pool as a whole; merged over the loops for reports.
+/// One pool's counters on one event loop, merged across loops for reports.
 struct PoolMetrics: Sendable {
     /// Responses by their status codes.
     private(set) var responses = SparseCounts()
-    /// Ends that were not the backend's response, by ``AnswerReason``.
+    /// Local errors and aborts, by ``AnswerReason``.
     var reasons = SparseCounts()
-    /// Answers of backends that were refused, by the rule that they broke.
+    /// Rejected backend responses, by the rule they violated.
     var faults: [String: UInt64] = [:]
     /// From the end of a request's head to the end of its response.
     var duration = DurationHistogram()
     var requestBytes: UInt64 = 0
     var responseBytes: UInt64 = 0
-    /// What became of requests, by ``StickySession/Result``; empty in pools without sticky cookies.
+    /// Sticky session outcomes, by ``StickySession/Result``; empty in pools without sticky cookies.
     private(set) var sessions: [UInt64] = []
-    /// Copies of other pools' requests that were sent here.
+    /// Requests mirrored to this pool.
     var mirrors: UInt64 = 0
-    /// Copies that were not: too long a body, too many under way, or no backend with room.
+    /// Mirrored requests dropped for body size, the concurrency limit or lack of a backend.
     var mirrorsDropped: UInt64 = 0
-    /// Retries that the pool's budget or limit forbade.
+    /// Retries denied by the pool's budget or limit.
     var retriesRefused: UInt64 = 0
 
     /// Counts a response; codes outside 100 to 999 do not occur.
@@ -28,7 +28,6 @@ struct PoolMetrics: Sendable {
         if (100...999).contains(status) { self.responses.add(status) }
     }
 
-    /// Counts what became of a request in a pool with sticky cookies.
     mutating func countSession(_ result: StickySession.Result) {
         if self.sessions.isEmpty { self.sessions = StickySession.Result.allCases.map { _ in 0 } }
         self.sessions[Int(result.rawValue)] &+= 1
@@ -52,9 +51,9 @@ struct PoolMetrics: Sendable {
     }
 }
 
-/// Counts by numbers of which few occur, such as status codes.
+/// Counters for a sparse set of integers, such as status codes.
 struct SparseCounts: Sendable {
-    /// The lowest number first; of status codes 200 is nearly always that one.
+    /// Sorted in ascending order, so status 200 is nearly always found first.
     private(set) var all: [(number: Int, count: UInt64)] = []
 
     mutating func add(_ number: Int, times: UInt64 = 1) {
@@ -73,7 +72,9 @@ struct SparseCounts: Sendable {
 }
 
 extension PoolReport {
-    /// Adds what event loops counted for the pool as a whole; its backends are there already.
+    /// Fills in the pool-wide counters.
+    ///
+    /// The backends must already be set.
     mutating func add(_ metrics: PoolMetrics) {
         for (status, count) in metrics.responses.all { self.responses["\(status)"] = Int(clamping: count) }
         for (reason, count) in metrics.reasons.all {
@@ -83,7 +84,7 @@ extension PoolReport {
         self.duration = metrics.duration.report
         self.requestBytes = Int(clamping: metrics.requestBytes)
         self.responseBytes = Int(clamping: metrics.responseBytes)
-        // Here 0 is a result, too.
+        // Include zero counts too.
         let sessions = zip(StickySession.Result.allCases, metrics.sessions).map { ("\($0.name)", Int(clamping: $1)) }
         self.sessions = Dictionary(uniqueKeysWithValues: sessions)
         self.mirrors = Int(clamping: metrics.mirrors)
@@ -92,7 +93,9 @@ extension PoolReport {
         self.traffic = self.traffic(durations: metrics.duration.counts)
     }
 
-    /// What clients see; where only connections are counted, those count as requests.
+    /// Summarizes traffic as clients see it.
+    ///
+    /// Without request durations, connections count as requests.
     private func traffic(durations: [UInt64]) -> Tally {
         let inFlight = self.backends.reduce(0) { $0 + $1.inFlight.local }
         let answered = durations.reduce(0, &+)
@@ -107,12 +110,12 @@ extension PoolReport {
 }
 
 extension AnswerReason {
-    /// In the order of their counts.
+    /// The names, indexed by raw value.
     static let names = Self.allCases.map(\.name)
 }
 
 extension [UInt64] {
-    /// What occurred, by the names of the metric.
+    /// Returns the nonzero counts, keyed by name.
     func named(_ names: [StaticString]) -> [String: Int] {
         var counts: [String: Int] = [:]
         for (name, count) in zip(names, self) where count > 0 { counts["\(name)"] = Int(clamping: count) }
@@ -120,11 +123,11 @@ extension [UInt64] {
     }
 }
 
-/// Counts of durations by upper bounds.
+/// A histogram of durations with fixed buckets.
 struct DurationHistogram: Sendable {
-    /// In microseconds: 0.5 ms to 60 s, about three a decade.
+    /// The bucket bounds in microseconds: 0.5 ms to 60 s, about three per decade.
     static let bounds: [UInt32] = Tally.bounds
-    /// Histograms share it until they count something.
+    /// Storage shared by all histograms until their first write.
     private static let noCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
     private static let emptyReport = Histogram(
         bounds: Self.bounds.map { Double($0) / 1_000_000 },
@@ -132,7 +135,7 @@ struct DurationHistogram: Sendable {
         sum: 0
     )
 
-    /// Counts by bound, the last one for everything above.
+    /// The count per bucket, with an overflow bucket last.
     private(set) var counts = Self.noCounts
     private(set) var sumMicroseconds: UInt64 = 0
 
@@ -151,7 +154,7 @@ struct DurationHistogram: Sendable {
         self.sumMicroseconds &+= other.sumMicroseconds
     }
 
-    /// In seconds.
+    /// The histogram with values in seconds.
     var report: Histogram {
         var report = Self.emptyReport
         for (index, count) in self.counts.enumerated() where count > 0 { report.counts[index] = Int(clamping: count) }

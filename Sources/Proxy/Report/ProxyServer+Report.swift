@@ -14,19 +14,18 @@ package import Statistics
 import Tracing
 
 extension ProxyServer {
-    /// Pools that are reported at a time: the memory for a report of thousands is then used again and again, and no event loop has to
-    /// copy the counts of all in one turn.
+    /// The number of pools per report batch, which bounds memory use and the work per event loop iteration.
     static let reportedPoolsMax = 128
 
-    /// What the control side knows of one pool.
+    /// A copy of one pool supervisor's state.
     private struct Supervision: Sendable {
         let roster: PoolRoster
-        /// Empty where the report leaves them out.
+        /// Empty if the report omits the backends.
         let backends: [SupervisedBackend]
         let formerChecks: CheckCounts
-        /// By backend, what other members have in flight there.
+        /// Each backend's in-flight requests from other members.
         let elsewhere: [Int]
-        /// By backend, the part of its weight that it gets while it warms up.
+        /// The fraction of its weight that each backend gets during slow start.
         let warmth: [Double]
         let leaving: [LeavingBackend]
 
@@ -41,9 +40,9 @@ extension ProxyServer {
         }
     }
 
-    /// What the data plane is and has done, with all traffic as counts since the start.
+    /// Returns the data plane's state and its cumulative traffic counters.
     ///
-    /// The log's messages, the lists that backends come from, and whether the node is ready are still missing.
+    /// It does not include log messages, discovery sources or readiness.
     package func report() async -> NodeReport {
         var pools: [PoolReport] = []
         var report = await self.report(isWhole: true) { pools += $0 }
@@ -51,10 +50,10 @@ extension ProxyServer {
         return report
     }
 
-    /// The same without its pools, which `take` gets before, some at a time and in their order.
+    /// Returns the report without its pools, which are first passed to `take` in ordered batches.
     ///
-    /// `isWhole`: If false, pools of Ingresses and containers have no backends in the report until their first request, unless they
-    /// have health checks. There may be tens of thousands of such backends.
+    /// Unless `isWhole` is set, Ingress and container pools without health checks omit their backends until their first
+    /// request, since there may be tens of thousands.
     package func report(isWhole: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
@@ -96,7 +95,7 @@ extension ProxyServer {
         return report
     }
 
-    /// `start`: The index of the first of these pools among all.
+    /// Reports one batch of pools, the first of which has index `start`.
     private func reports(of supervisors: [PoolSupervisor], from start: Int, isWhole: Bool) async -> [PoolReport] {
         let selection = CountSelection(pools: supervisors.map(\.shared.settings.name), start: start)
         var counts = await LoopCounts(of: self.workers, only: selection)
@@ -114,9 +113,9 @@ extension ProxyServer {
         return zip(supervisors, supervisions).map { Self.pool($0.shared, counts, $1) }
     }
 
-    /// The backends of ``report()`` that have this name or come from this entry; nil when no pool has that name.
+    /// Reports the backends with this name or configuration entry, or returns nil if the pool does not exist.
     ///
-    /// It leaves the pool's other backends out, so that a command is quick in a large pool, too.
+    /// Other backends are skipped, so it is fast even for a large pool.
     package func report(ofBackend name: String, in pool: String) async -> [BackendReport]? {
         let supervisors = self.state.withLockedValue { $0.supervisors }
         guard let supervisor = supervisors.first(where: { $0.shared.settings.name == pool }),
@@ -129,24 +128,24 @@ extension ProxyServer {
         return Self.backends(counts, supervision, where: isMeant)
     }
 
-    /// Exchanges in flight, without all else that ``report()`` gathers.
+    /// Returns the number of exchanges in flight, without building a full report.
     package func inFlight() async -> Int {
         var sum = 0
         for worker in self.workers { sum += (try? await worker.eventLoop.submit { worker.exchangeCount }.get()) ?? 0 }
         return sum
     }
 
-    /// By pool, whether a backend of it is up.
+    /// For each pool, whether any backend is up.
     package var arePoolsUp: [Bool] {
         self.state.withLockedValue { $0.pools }.map { $0.states.withLockedValue { $0.contains(.up) } }
     }
 
-    /// Backends with a health check of which this node has no result yet, whatever other members report.
+    /// The number of health-checked backends with no local result yet, regardless of other members' reports.
     package var uncheckedCount: Int {
         self.state.withLockedValue { $0.poolsOfReadiness() }.reduce(0) { $0 + $1.uncheckedCount.withLockedValue { $0 } }
     }
 
-    /// Whether each pool has a usable backend, or the first results of all its backends.
+    /// Whether every pool has a usable backend or has finished its first health checks.
     package var canServe: Bool {
         self.state.withLockedValue { $0.pools }.allSatisfy(\.canServe)
     }
@@ -171,14 +170,14 @@ extension ProxyServer {
         return pool
     }
 
-    /// The backends of the present list, then those that have left it and still have work.
+    /// Reports the current backends, followed by removed ones that still have requests in flight.
     private static func backends(
         _ counts: LoopCounts,
         _ supervision: Supervision,
         where isWanted: (Pool.Backend) -> Bool
     ) -> [BackendReport] {
         let (roster, now) = (supervision.roster, WallClock.milliseconds)
-        // The time of day at which the monotonic clock was 0.
+        // The wall-clock time at which the monotonic clock was 0.
         let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
         let present = supervision.backends.indices.filter { isWanted(roster.configured[$0]) }.map { index in
             var backend = BackendReport(roster.configured[index], roster.backends[index])
@@ -222,7 +221,7 @@ extension ProxyServer {
 }
 
 extension NodeReport {
-    /// Adds the requests that listeners answer themselves to those of all pools.
+    /// Adds locally generated responses to the total traffic.
     fileprivate mutating func addOwnTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
             sum + listener.answers.values.reduce(0, +) + listener.reasons.values.reduce(0, +)
@@ -233,7 +232,7 @@ extension NodeReport {
 }
 
 extension BackendReport {
-    /// A backend of which nothing is counted but what is in flight.
+    /// Creates a report with only the configuration and the in-flight count.
     fileprivate init(_ configured: Pool.Backend, _ shared: BackendShared) {
         self.init()
         self.name = configured.name
@@ -262,7 +261,7 @@ extension BackendReport.Counts {
 }
 
 extension BackendReport.StandingDecision {
-    /// nil for one that was taken back.
+    /// Returns nil if the override was cleared.
     fileprivate init?(_ decision: Gossip.Decision, now: UInt64, value: (UInt32) -> Value) {
         guard let number = decision.value else { return nil }
         let seconds = decision.timeLeft(wall: now).map { Double($0) / 1_000 }

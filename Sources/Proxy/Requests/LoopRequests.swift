@@ -6,7 +6,7 @@ import NIOCore
 import Routing
 package import Statistics
 
-/// What one event loop notes of each request that ends: counts for the top lists, and records for those who watch.
+/// Records one event loop's finished requests for the top-N lists and for live request watchers.
 ///
 /// Confined to its event loop.
 final class LoopRequests {
@@ -38,7 +38,7 @@ final class LoopRequests {
         if !self.watches.isEmpty { for watch in self.watches { watch.note(exchange, reason, now: now) } }
     }
 
-    /// The text is the status in two bytes, then the place.
+    /// Counts a failure under a key made of the two-byte status, the host and the path.
     private func countFailure(_ status: Int, _ place: UnsafeRawBufferPointer, hash: UInt64) {
         withUnsafeTemporaryAllocation(byteCount: place.count + 2, alignment: 2) { text in
             text.storeBytes(of: UInt16(clamping: status), as: UInt16.self)
@@ -66,7 +66,7 @@ final class LoopRequests {
 }
 
 extension ProxyServer {
-    /// The clients, paths and failures of all event loops since the last call.
+    /// Returns the top clients, paths and failures across all event loops since the last call.
     package func takeTopTraffic() async -> TopTraffic {
         var all = TopTraffic()
         for worker in self.workers where !self.state.withLockedValue({ $0.isShutDown }) {
@@ -76,7 +76,7 @@ extension ProxyServer {
         return all
     }
 
-    /// Has requests that end from now on go to these watches, and to no others.
+    /// Replaces the watches that receive finished requests.
     package func use(_ watches: [RequestWatch]) {
         guard !self.state.withLockedValue({ $0.isShutDown }) else { return }
         for worker in self.workers { worker.eventLoop.execute { worker.requests.watches = watches } }

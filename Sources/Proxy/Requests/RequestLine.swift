@@ -1,16 +1,16 @@
 import HTTPWire
 
-/// Method, host and path of a request, kept without an allocation until its end; long ones are cut off.
+/// A request's method, host and path, stored inline without allocation and truncated if long.
 struct RequestLine {
     private static let limits = (method: 16, host: 80, all: 256)
 
     private var bytes: (SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>, SIMD64<UInt8>) = (.zero, .zero, .zero, .zero)
-    /// Where the host begins, where the path does, and where that ends.
+    /// The offsets of the host, the path and the end.
     private var host = 0
     private var path = 0
     private var end = 0
 
-    /// For bytes that are no request.
+    /// Clears the line for an invalid request.
     mutating func clear() { (self.host, self.path, self.end) = (0, 0, 0) }
 
     @inline(__always)
@@ -27,9 +27,9 @@ struct RequestLine {
         (self.host, self.path, self.end) = (host, path, end)
     }
 
-    /// Calls a closure with the method, with host and path in one, and with the length of the host.
+    /// Calls `body` with the method, the concatenated host and path, and the host's length.
     ///
-    /// It is mutating so that the bytes are not copied.
+    /// It is mutating to avoid copying the bytes.
     @inline(__always)
     mutating func withParts<Result>(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer, Int) -> Result) -> Result {
         let (host, path, end) = (self.host, self.path, self.end)

@@ -5,7 +5,7 @@ import Routing
 package import Statistics
 import Synchronization
 
-/// Gathers the requests of all event loops that match a filter, or a random sample where they are too many.
+/// Collects the requests that match a filter from all event loops, sampling them if there are too many.
 package final class RequestWatch: Sendable {
     private let filter: RequestFilter
     private let path: [UInt8]
@@ -19,7 +19,7 @@ package final class RequestWatch: Sendable {
         self.network = filter.client.flatMap { IPNetwork($0) }
     }
 
-    /// Returns what has matched since the last call.
+    /// Returns the requests matched since the last call.
     package func take() -> RequestSample {
         var taken = RequestSample()
         self.sample.withLock { swap(&taken.requests, &$0) }
@@ -30,7 +30,7 @@ package final class RequestWatch: Sendable {
     func note(_ exchange: Exchange, _ reason: AnswerReason?, now: UInt64) {
         let microseconds = (now &- exchange.record.started) / 1_000
         guard microseconds >= self.filter.microseconds, self.matches(exchange) else { return }
-        // Each request that has matched is in the sample with the same chance.
+        // Reservoir sampling: every matching request is equally likely to be kept.
         let count = self.matched.add(1, ordering: .relaxed).newValue
         let place = count <= RequestSample.sizeMax ? 0 : Int(exchange.worker.random.next() % UInt64(count))
         guard place < RequestSample.sizeMax else { return }

@@ -1,12 +1,12 @@
 import Glibc
 import Statistics
 
-/// Counts the most frequent of many short texts on one event loop, in fixed memory and without allocations.
+/// Counts the most frequent short strings on one event loop, in fixed memory and without allocating.
 ///
-/// A text has four places. When others have them all, each of the four loses a count, and the text is not counted (Misra and Gries).
-/// So a count is too low by no more than the number of times that this has happened at its places.
+/// The table is 4-way set-associative. If a string's set is full, all four counts are decremented and the string is
+/// skipped (Misra-Gries). A count is therefore too low by at most the number of decrements in its set.
 struct TopTable: ~Copyable {
-    /// Bytes of a text; what is behind them makes no difference.
+    /// Bytes beyond this length are ignored.
     static let textMax = 128
     private static let sets = 256
     private static let ways = 4
@@ -23,13 +23,13 @@ struct TopTable: ~Copyable {
     private let texts: UnsafeMutableRawPointer
     private var isUsed = false
 
-    /// Pages that nobody writes to take no memory.
+    /// Maps the table lazily, so that untouched pages use no memory.
     init() {
         let size = Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)
         guard let memory = mmap(nil, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
             memory != MAP_FAILED
         else {
-            preconditionFailure("no memory for the counts of clients and paths")
+            preconditionFailure("out of memory allocating the top clients and paths table")
         }
         self.places = memory.bindMemory(to: Places.self, capacity: Self.sets)
         self.texts = memory + Self.sets * MemoryLayout<Places>.stride
@@ -37,7 +37,7 @@ struct TopTable: ~Copyable {
 
     deinit { munmap(self.places, Self.sets * (MemoryLayout<Places>.stride + Self.ways * Self.textMax)) }
 
-    /// Counts a text by its hash, which clients must not be able to foresee.
+    /// Counts a string by its hash, which must be unpredictable to clients.
     @inline(__always)
     mutating func count(_ hash: UInt64, text: UnsafeRawBufferPointer) {
         let set = Int(truncatingIfNeeded: hash >> 32) & (Self.sets - 1)
@@ -60,7 +60,9 @@ struct TopTable: ~Copyable {
         places.pointee.losses &+= 1
     }
 
-    /// Returns all counts and begins anew; `name`: Makes a text readable.
+    /// Returns all counts and resets the table.
+    ///
+    /// `name` formats a key for display.
     mutating func take(name: (UnsafeRawBufferPointer) -> String) -> TopCounts {
         var top = TopCounts()
         for set in 0..<Self.sets where self.isUsed {

@@ -1,9 +1,11 @@
 import Backends
 import Balancing
 
-/// Picks of backends for sticky sessions.
+/// Backend selection for sticky sessions.
 extension LoopPool {
-    /// Counts a request as in flight at its session's backend; none where that cannot have it, and full where the pool is.
+    /// Leases the session's backend.
+    ///
+    /// Returns `none` if it is unavailable, or `full` if the pool is at its limit.
     func acquire(session backend: LoopBackend, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard let index = backend.index else { return .none }
         guard self.acquireSlot() else { return .full }
@@ -11,7 +13,7 @@ extension LoopPool {
         return self.lease(isTaken ? .backend(index) : .none, now: now)
     }
 
-    /// Picks a substitute for a backend that a session cannot have, the same on every node.
+    /// Picks a substitute for an unavailable sticky backend, with the same result on every node.
     func acquire(substituteKey key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         guard self.acquireSlot() else { return .full }
         let nameHashes = self.roster.sticky?.nameHashes ?? []

@@ -1,9 +1,9 @@
 import HTTPWire
 import NIOCore
 
-/// Reads a client's first bytes, reports its ClientHello, passes the bytes on and removes itself.
+/// Peeks at a client's ClientHello, reports it, forwards the bytes and removes itself.
 ///
-/// It has no timeout of its own: the stream may end the wait. Confined to its event loop.
+/// It has no timeout; the owning stream may end the wait. Confined to its event loop.
 final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -14,9 +14,9 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
     private var context: ChannelHandlerContext?
     private let found: (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool
 
-    /// A reader that calls `found` with what it has read; that returns false where the bytes are of no use any more.
+    /// Creates a handler whose callback gets the result and returns false to discard the bytes.
     ///
-    /// By default the result is reported to the rest of the pipeline.
+    /// By default the result is fired as a user event.
     init(
         _ found: @escaping (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool = { outcome, context in
             context.fireUserInboundEventTriggered(outcome)
@@ -50,16 +50,16 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
             context.fireUserInboundEventTriggered(event)
             return
         }
-        // What is not complete by the client's last byte never will be.
+        // The ClientHello can no longer be completed.
         self.end(.absent, before: event)
     }
 
-    /// Stops waiting: the client has sent no ClientHello.
+    /// Reports that the client sent no ClientHello.
     func giveUp() {
         self.end(.absent)
     }
 
-    /// `event`: An event that follows the bytes; it would be lost once this handler is removed.
+    /// Reports the outcome, then forwards the bytes and `event`, which would be lost once the handler is removed.
     private func end(_ outcome: ClientHelloReader.Outcome, before event: Any? = nil) {
         guard !self.isDone, let context = self.context else { return }
         self.isDone = true

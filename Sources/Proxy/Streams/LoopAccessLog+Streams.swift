@@ -3,7 +3,7 @@ import HTTPWire
 import NIOCore
 
 extension LoopAccessLog {
-    /// Writes the line of a stream that has ended.
+    /// Logs a finished TCP stream.
     func write(_ stream: StreamConnection, now: UInt64) {
         let record = stream.record
         let isConnected = record.connected >= record.started && record.connected > 0

@@ -7,15 +7,11 @@ import NIOCore
 import NIOSSL
 import Routing
 
-/// What comes before the client's own bytes: a PROXY header, the ClientHello where routes depend on it, and the handshake of a
-/// listener that speaks TLS.
+/// The preamble of a TCP stream: a PROXY header, the ClientHello if routing needs it, and the TLS handshake.
 extension StreamConnection {
-    /// Serves a client's connection from when it reports that it is open; on its event loop.
+    /// Serves a client connection that has no delegate yet, once it opens.
     ///
-    /// - Parameters:
-    ///   - connection: The connection, which has no user yet.
-    ///   - entrance: Its listener on this event loop.
-    ///   - router: The listener's routes.
+    /// Call this on its event loop.
     static func begin(on connection: Connection, entrance: Entrance, router: StreamRouter) {
         let stream = StreamConnection(worker: entrance.worker, listener: entrance.listener)
         let fronts = entrance.listener.settings.acceptProxy
@@ -24,15 +20,9 @@ extension StreamConnection {
         if router.looksAtHello { stream.arrivals.append(.hello) }
     }
 
-    /// Adds the handlers of a client's connection whose TLS ends here; on its event loop, before it is active.
+    /// Adds the handlers that terminate a client's TLS, on its event loop and before the channel is active.
     ///
-    /// - Parameters:
-    ///   - channel: The connection; where a PROXY header comes, its handler is there already.
-    ///   - entrance: Its listener on this event loop.
-    ///   - router: The listener's routes.
-    ///   - tls: The listener's TLS settings.
-    ///   - awaitsIntroduction: Whether a PROXY header comes first.
-    /// - Throws: What the pipeline throws when the channel is closed already.
+    /// If a PROXY header is expected, its handler must already be in the pipeline. Throws if the channel is closed.
     static func begin(
         on channel: any Channel,
         entrance: Entrance,
@@ -75,10 +65,10 @@ extension StreamConnection {
         }
     }
 
-    // MARK: What comes before the client's own bytes
+    // MARK: Preamble
 
-    /// Bytes have come from a side while the other one is not connected: a client's are parsed, or wait for a backend; a
-    /// backend's are dropped.
+    /// Handles bytes while the sides are not joined: the client's are parsed or buffered, and the backend's are
+    /// dropped.
     func heard(_ bytes: ByteBuffer, from side: StreamStateMachine.Side) {
         guard side == .client, self.machine.phase != .open, self.machine.phase != .over else { return }
         if self.held == nil { self.held = bytes } else { self.held?.writeImmutableBuffer(bytes) }
@@ -86,7 +76,9 @@ extension StreamConnection {
         if self.held?.readableBytes == 0 { self.held = nil }
     }
 
-    /// Parses what has arrived so far; false when more has to come, or nothing that comes is of use.
+    /// Parses one preamble step.
+    ///
+    /// Returns false if it is incomplete or invalid.
     private func hasArrived(_ arrival: Arrival) -> Bool {
         guard let held = self.held else { return false }
         switch arrival {
@@ -112,7 +104,7 @@ extension StreamConnection {
         return true
     }
 
-    /// A handler in front of the client's TLS reports what it has read.
+    /// Handles a PROXY header or ClientHello reported by a channel handler.
     func told(_ event: Any) {
         switch event {
         case let header as ProxyHeader: self.introduced(header)
@@ -121,7 +113,7 @@ extension StreamConnection {
         }
     }
 
-    /// Waits for the next part, or looks for a backend when all parts are there: the backend may be the one to send first.
+    /// Waits for the next preamble step, or connects right away if none is left, since the backend may speak first.
     private func awaitNext(now: UInt64) {
         switch self.arrivals.first {
         case .hello where !self.needsHello:
@@ -138,13 +130,13 @@ extension StreamConnection {
         }
     }
 
-    /// Whether the client's route depends on a ClientHello, unless a PROXY header has told both server name and protocol.
+    /// Whether routing needs a ClientHello because no PROXY header has supplied both SNI and ALPN.
     private var needsHello: Bool {
         self.listener.settings.streamRouter?.needsHello(of: self.source.address) == true
             && (self.introduction?.authority == nil || self.introduction?.applicationProtocol == nil)
     }
 
-    /// Notes that a part has arrived; one that came before, or too late, is ignored.
+    /// Advances past a preamble step, ignoring duplicate or late ones.
     private func arrived(_ arrival: Arrival) {
         guard self.machine.phase == .arriving, self.arrivals.first == arrival else { return }
         self.arrivals.removeFirst()
@@ -162,18 +154,17 @@ extension StreamConnection {
         self.arrived(.introduction)
     }
 
-    /// The search for a ClientHello in the client's first bytes is over.
+    /// Handles the result of looking for a ClientHello.
     func heard(_ outcome: ClientHelloReader.Outcome) {
         self.helloHandler = nil
         if case .complete(let hello) = outcome { self.hello = hello }
-        // A load balancer that ends the client's TLS passes no ClientHello on, but its PROXY header may tell the same.
+        // A load balancer that terminates TLS forwards no ClientHello, but its PROXY header may carry SNI and ALPN.
         if self.hello == nil, let front = self.introduction, let name = front.authority {
             self.hello = ClientHello(serverName: name, protocols: [front.applicationProtocol].compactMap(\.self))
         }
         self.arrived(.hello)
     }
 
-    /// A side's handshake is done.
     func secured(_ side: StreamSide) {
         guard let tls = side.tls, !tls.isEstablished else { return }
         if side.side == .client, !self.acceptsCertificate(of: tls) {
@@ -197,12 +188,14 @@ extension StreamConnection {
         return listener.settings.tls?.accepts(certificate, at: Int(time(nil))) != false
     }
 
-    /// Stops waiting for a ClientHello: the client has sent none.
+    /// Continues without a ClientHello.
     func giveUpHello() {
         if let handler = self.helloHandler { handler.giveUp() } else { self.heard(.absent) }
     }
 
-    /// The next part did not come in time; a client that sends no ClientHello may be waiting for the backend to send first.
+    /// Handles a preamble timeout.
+    ///
+    /// A missing ClientHello is not an error, since the backend may speak first.
     func arrivalIsLate(now: UInt64) {
         switch self.arrivals.first {
         case .hello: self.giveUpHello()
@@ -217,20 +210,20 @@ extension StreamConnection: HandshakeOwner {
         guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .arriving else { return }
         if tls.isQueued { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
         self.listener.handshakes.remove(tls)
-        // With an orderly end, since a reset could overtake the alert.
+        // Close gracefully, since a reset could overtake the TLS alert.
         self.end(nil, abruptly: false)
     }
 
-    /// The client's connection is gone, and with it the handshake if that was under way.
+    /// Fails a handshake in progress when the client disconnects.
     func clientLeftHandshake(_ error: (any Error)?) {
         guard let tls = self.clientTLS, !tls.isEstablished, self.machine.phase == .arriving, let error else { return }
         self.endHandshake(HandshakeFailure(error))
     }
 }
 
-/// The limits on each client of a tcp listener.
+/// Per-client limits.
 extension StreamConnection {
-    /// Whether the client is let in, of whom a PROXY header has told by now if there is one; else its connection is reset.
+    /// Checks bans and limits against the real client address, and resets the connection if they reject it.
     private func isLetIn(now: UInt64) -> Bool {
         if self.introduction != nil, self.listener.settings.bans?.turnsAway(self.source.address) == true {
             self.listener.metrics.reasons[Int(AnswerReason.banned.rawValue)] &+= 1
@@ -238,7 +231,7 @@ extension StreamConnection {
             return false
         }
         guard let limits = self.listener.settings.arrivalLimits else { return true }
-        // A front that speaks for itself, as its health checks do, is no client.
+        // A load balancer's own connection, such as a health check, is exempt.
         if let introduction = self.introduction, introduction.route == nil { return true }
         switch limits.enter(self.source.address, now: now) {
         case .free:

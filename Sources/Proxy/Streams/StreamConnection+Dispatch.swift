@@ -7,7 +7,7 @@ import NIOCore
 import NIOSSL
 import Routing
 
-/// Connecting to a backend: finding the pool, picking, waiting, connecting, and trying again.
+/// Backend selection for TCP streams: routing, queueing, connecting and retrying.
 extension StreamConnection {
     /// Finds the pool by the listener's routes, and a backend in it.
     func findBackend(now: UInt64) {
@@ -29,11 +29,9 @@ extension StreamConnection {
         self.dispatch(pool, now: now)
     }
 
-    /// Picks a backend and connects to it; waits or ends when there is none.
-    ///
-    /// `reason`: Why it ends when no backend is left.
+    /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
     private func dispatch(_ pool: LoopPool, orEnd reason: AnswerReason = .noBackend, now: UInt64) {
-        // New streams wait behind those that wait already; a retry has waited before.
+        // New streams join the back of the queue; a retry has already waited.
         if self.tried.isEmpty, pool.hasWaiting {
             self.waitForRoom(pool, now: now)
             return
@@ -91,7 +89,7 @@ extension StreamConnection {
 
     // MARK: Connecting
 
-    /// Opens a connection to the backend at which this has a slot.
+    /// Opens a connection to the leased backend.
     private func connect(_ lease: consuming Lease, of pool: LoopPool, now: UInt64) {
         let backend = lease.backend
         self.backend = backend
@@ -116,7 +114,9 @@ extension StreamConnection {
         self.upstream = upstream
     }
 
-    /// Begins to connect; nil when the backend's TLS cannot begin.
+    /// Starts connecting.
+    ///
+    /// Returns nil if TLS setup fails.
     private func openConnection(to address: SocketAddress, of pool: LoopPool) -> StreamSide? {
         let connector = self.worker.connector
         guard let secured = pool.shared.tls else {
@@ -131,15 +131,15 @@ extension StreamConnection {
             )
         else { return nil }
         let tls = SecuredConnection(handler)
-        // With TLS a PROXY header is sent before the handshake, without it together with the client's first bytes.
+        // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
         let header = self.announcement(for: pool)
         let connection = connector.connect(to: address, by: tls, after: header, for: self.worker)
         return StreamSide(.backend, of: self, on: connection, tls: tls)
     }
 
-    /// Connects to the backend's next address, after one that could not be connected to.
+    /// Tries the backend's next address after a connect error.
     ///
-    /// - Returns: Why there is no other; nil where one is being tried.
+    /// - Returns: The final error, or nil if another address is being tried.
     func connectElsewhere(after error: any Error, now: UInt64) -> (any Error)? {
         guard let round = self.round.take(), let pool = self.pool else { return error }
         switch round.failed(error) {
@@ -168,7 +168,7 @@ extension StreamConnection {
         )
     }
 
-    /// The connection to the backend is established, with TLS where that is required: bytes are forwarded from now on.
+    /// Starts forwarding once the backend connection and any TLS handshake are complete.
     func connected(_ upstream: StreamSide, now: UInt64) {
         guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
         else { return }
@@ -202,24 +202,24 @@ extension StreamConnection {
         client.readOn()
     }
 
-    /// Nanoseconds that the last packet of the handshake with a backend waits for the client's first bytes.
+    /// Nanoseconds for which the final ACK of the backend's TCP handshake waits for the client's first bytes.
     ///
-    /// The packet then carries them, and the backend is woken once instead of twice. The timer wheel may add up to 20 ms.
+    /// Sending both in one packet wakes the backend once instead of twice. The timer wheel may add up to 20 ms.
     private static let firstBytesTime: UInt64 = 10_000_000
 
-    /// Ends the handshake with the backend, unless the client's bytes have done that.
+    /// Sends the delayed ACK, unless the client's bytes have already carried it.
     func stopAwaitingFirstBytes(now: UInt64) {
         self.upstream?.connection.holdHandshake(false)
         self.listenForSilence(now: now)
     }
 
-    /// An address of the backend has accepted the connection; the handshake has the rest of the time.
+    /// Gives the TLS handshake the rest of the connect timeout once TCP has connected.
     func backendAccepted(now: UInt64) {
         guard let round = self.round.take() else { return }
         self.arm(.connecting, now: now, after: round.end > now ? round.end - now : 1)
     }
 
-    /// One of the backend's addresses has not accepted the connection in time, or the handshake takes too long.
+    /// Handles a timeout of the TCP connect or the TLS handshake.
     func backendIsLate(now: UInt64) {
         self.partWithUpstream()
         let began = self.lease?.began ?? now
@@ -229,7 +229,7 @@ extension StreamConnection {
         self.backendFailed(AnswerReason(connectError: reason), now: now)
     }
 
-    /// Drops the connection to a backend that serves this stream no longer.
+    /// Resets the backend connection and detaches it from this stream.
     func partWithUpstream() {
         let upstream = self.upstream
         self.upstream = nil
@@ -237,7 +237,7 @@ extension StreamConnection {
         upstream?.abandon()
     }
 
-    /// A backend failed before any bytes were exchanged: another one is tried.
+    /// Retries on another backend after a failure that occurred before any bytes were exchanged.
     func backendFailed(_ reason: AnswerReason, now: UInt64) {
         guard let pool = self.pool, let failed = self.backend else { return }
         self.endLease()
@@ -254,10 +254,11 @@ extension StreamConnection {
         self.dispatch(pool, orEnd: reason, now: now)
     }
 
-    /// Gives the slot at the backend back.
+    /// Releases the backend slot.
     func endLease() {
         guard let lease = self.lease.take() else { return }
-        // The backend may be closing connections as it accepts them; it can be replaced only before the client's bytes are sent.
+        // The backend may be closing connections on accept. Failover works only before client bytes are sent, so stop
+        // delaying the ACK.
         if self.record.bytesOut == 0, self.backend?.speaksFirst == false { self.backend?.speaksFirst = nil }
         self.record.counter?.open -= 1
         self.record.counter = nil

@@ -4,16 +4,15 @@ import EventLoops
 import NIOCore
 import Routing
 
-/// How streams end: both sides finish, or one breaks and the other is reset, or the node ends them.
+/// The end of a TCP stream: both sides finish, one fails and the other is reset, or Apus closes both.
 extension StreamConnection {
-    /// How long a side may still send when the other one is gone: as long as a client behind its last response.
+    /// How long one side may keep sending after the other has closed; the same as an HTTP lingering close.
     private static let lingerTime: UInt64 = 5_000_000_000
-    /// How often a stream is checked for activity within its idle timeout: so no clock has to be read for each byte.
+    /// Activity is polled this often per idle timeout, so that forwarding never reads the clock.
     private static let looksPerIdleTime = 4
 
-    // MARK: Silence
+    // MARK: Idle timeout
 
-    /// Starts the idle timeout.
     func listenForSilence(now: UInt64) {
         self.quietQuarters = 0
         self.arm(.silence, now: now, after: self.listener.settings.idleTimeout / UInt64(Self.looksPerIdleTime))
@@ -30,16 +29,17 @@ extension StreamConnection {
         }
     }
 
-    /// Whether a side has taken some of what was sent to it since the last call.
+    /// Whether either side has read some of its queued data since the last call.
     ///
-    /// The last megabytes may take a slow reader longer than the idle timeout, and nothing is read from the other side meanwhile.
+    /// A slow reader may need longer than the idle timeout for the last megabytes, while nothing is read from the other
+    /// side.
     private func isStillTaking() -> Bool {
         let left = (self.client?.connection.untakenBytes ?? 0) + (self.upstream?.connection.untakenBytes ?? 0)
         defer { self.untakenBytes = left }
         return left != self.untakenBytes
     }
 
-    /// A side has had its time to end, and gets more as long as it reads what the other one has left.
+    /// Resets the remaining side when the linger time expires, unless it is still reading queued data.
     func endLingering(now: UInt64) {
         if self.isStillTaking() {
             self.arm(.lingering, now: now, after: Self.lingerTime)
@@ -49,13 +49,13 @@ extension StreamConnection {
         }
     }
 
-    // MARK: What the sides do
+    // MARK: Connection events
 
-    /// A side has ended its sending direction.
+    /// Handles a half-close.
     func inputEnded(_ side: StreamSide) {
-        // What is not complete by the client's last byte never will be.
+        // The ClientHello can no longer be completed.
         if self.machine.phase == .arriving, self.arrivals.first == .hello { self.giveUpHello() }
-        // A front's header, or a handshake, will never be whole.
+        // Neither can a PROXY header or a TLS handshake.
         guard self.machine.phase != .arriving else {
             self.end(.clientGone)
             return
@@ -106,18 +106,18 @@ extension StreamConnection {
         if self.client == nil, self.upstream == nil { self.over(now: now) }
     }
 
-    /// Whether the connection to the backend is younger than the connect timeout: one that ends so soon counts as never
-    /// established.
+    /// Whether the backend connection is younger than the connect timeout, so that its close counts as a connect
+    /// failure.
     private func isEarly(now: UInt64) -> Bool {
         guard let pool = self.pool else { return false }
         return now &- self.record.connected < pool.settings.connectTimeout
     }
 
-    /// Why a connection has ended before its time.
+    /// Returns the reason for a premature close.
     private func reason(of side: StreamSide, failure: (any Error)?, wasConnecting: Bool) -> AnswerReason {
         guard side.side == .backend else { return .clientGone }
         if wasConnecting { return failure.map { AnswerReason(connectError: $0) } ?? .backendUnreachable }
-        // With TLS 1.3 a backend that refuses this node's certificate, or misses one, says so only after the handshake.
+        // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRefusal = failure.flatMap { BackendTLSError($0) }?.kind == .alert
         return isRefusal ? .tlsAlertReceived : .connectionTerminated
     }
@@ -135,13 +135,13 @@ extension StreamConnection {
         }
     }
 
-    // MARK: The end
+    // MARK: Closing
 
-    /// Ends both connections now.
+    /// Closes both connections immediately.
     ///
     /// - Parameters:
-    ///   - reason: Nil when it is counted elsewhere.
-    ///   - abruptly: Whether they are reset, so that nobody takes what came for the whole.
+    ///   - reason: The reason to record, or nil if it is counted elsewhere.
+    ///   - abruptly: Whether to reset them, so that truncated data is not mistaken for complete.
     func end(_ reason: AnswerReason?, abruptly: Bool = true) {
         guard self.machine.phase != .over else { return }
         self.machine.abandoned()

@@ -1,9 +1,8 @@
 import Routing
 
-/// What a stream may do next: the connection of a client to a tcp listener, and the one to a backend that serves it.
+/// The state machine of a proxied TCP stream: a client connection and its backend connection.
 ///
-/// No I/O: each event is a mutating function that returns what is to be done. As TCP allows, each side may end its sending
-/// direction while it still receives.
+/// It does no I/O: each event is a mutating function that returns an action. Either side may half-close.
 struct StreamStateMachine {
     /// One of the two connections.
     enum Side: Equatable {
@@ -14,13 +13,21 @@ struct StreamStateMachine {
     }
 
     enum Phase: Equatable {
-        /// What comes before the client's own bytes is awaited. Can transition to ``seeking`` and ``over``.
+        /// Waiting for a PROXY header, ClientHello or TLS handshake.
+        ///
+        /// Can transition to ``pickingBackend`` and ``finished``.
         case arriving
-        /// A backend with room is looked for. Can transition to ``connecting`` and ``over``.
+        /// Waiting for a backend with capacity.
+        ///
+        /// Can transition to ``connecting`` and ``finished``.
         case seeking
-        /// A connection to a backend is being opened. Can transition to ``seeking``, ``open`` and ``over``.
+        /// Connecting to a backend.
+        ///
+        /// Can transition to ``pickingBackend``, ``open`` and ``finished``.
         case connecting
-        /// Bytes are forwarded. Can transition to ``seeking`` as long as none was, and to ``over``.
+        /// Forwarding.
+        ///
+        /// Can transition to ``pickingBackend`` until the first byte, and to ``finished``.
         case open
         /// Nothing is forwarded any more.
         case over
@@ -30,15 +37,15 @@ struct StreamStateMachine {
         case none
         /// The backend failed before any bytes were exchanged: try another one.
         case retry
-        /// End the sending direction to this side, behind all that was written to it.
+        /// Half-close this side after its pending writes.
         case finish(Side)
-        /// Throw away what this side still sends, and give it a moment to end.
+        /// Discard this side's input, and give it time to close.
         case linger(Side)
         /// End this side's connection with a reset.
         case reset(Side)
     }
 
-    /// Connections to backends at most, as for a request.
+    /// The maximum number of backend attempts, as for an HTTP request.
     static let attemptsMax = RetryRules.usualAttempts
 
     private(set) var phase = Phase.arriving
@@ -51,7 +58,6 @@ struct StreamStateMachine {
     /// Whether another backend may be tried.
     var mayTryAgain: Bool { self.attempts < Self.attemptsMax }
 
-    /// All has arrived that comes before the client's own bytes.
     mutating func arrived() {
         self.phase = .seeking
     }
@@ -63,7 +69,7 @@ struct StreamStateMachine {
         self.attempts += 1
     }
 
-    /// The connection is established, and gets what the client has sent before.
+    /// Opens the stream, propagating an earlier half-close by the client.
     mutating func connected() -> Action {
         self.phase = .open
         guard self.hasClientEnded else { return .none }
@@ -71,14 +77,13 @@ struct StreamStateMachine {
         return .finish(.backend)
     }
 
-    /// Bytes are forwarded from one side to the other.
     mutating func passed() {
         self.isTouched = true
     }
 
-    /// A side has ended its sending direction.
+    /// Handles a half-close.
     ///
-    /// `isEarly`: Whether the connection to the backend is so young that its end counts as a failure to connect.
+    /// `isEarly` means that the backend connection is so new that its close counts as a connect failure.
     mutating func ended(_ side: Side, isEarly: Bool) -> Action {
         guard !self.hasEnded(side), self.phase != .over else { return .none }
         if side == .backend, self.canReplaceBackend(isEarly) {
@@ -86,15 +91,15 @@ struct StreamStateMachine {
             return .retry
         }
         self.noteEnd(of: side)
-        // A backend that is not connected yet is told when it is.
+        // If the backend is not connected yet, the half-close is propagated later.
         guard self.phase == .open else { return .none }
         self.isTouched = true
         return .finish(side.other)
     }
 
-    /// A side's connection is gone.
+    /// Handles a full close.
     ///
-    /// `isBroken`: Whether by an error.
+    /// `isBroken` is true if an error caused it.
     mutating func closed(_ side: Side, isBroken: Bool, isEarly: Bool) -> Action {
         switch (self.phase, side) {
         case (.over, _):
@@ -115,10 +120,10 @@ struct StreamStateMachine {
         case (true, true):
             return .none
         case (true, false):
-            // This side had sent all, which the other one may still be reading; nothing can be sent to it any more.
+            // This side had finished sending, and the other may still be reading that data.
             return .linger(side.other)
         case (false, true) where !isBroken:
-            // Its own end came with that of the connection.
+            // The close doubles as this side's end of input.
             self.noteEnd(of: side)
             return .finish(side.other)
         case (false, _):

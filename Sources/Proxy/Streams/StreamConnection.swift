@@ -5,27 +5,26 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A client's connection to a tcp listener, with the one to a backend that serves it.
+/// A proxied TCP stream: a client connection and its backend connection.
 ///
-/// ``StreamStateMachine`` decides; this class and its extensions perform: `+Arrival` what comes before the client's own bytes,
-/// `+Dispatch` connecting to a backend, `+Ending` deadlines and ends. Each ``StreamSide`` forwards the bytes that come to it.
-/// Confined to its event loop.
+/// This class performs the actions that ``StreamStateMachine`` returns. Each ``StreamSide`` forwards the bytes that it
+/// receives. Confined to its event loop.
 final class StreamConnection: TimedObject, PoolClient {
     enum DeadlinePurpose {
-        /// The next of what comes before the client's own bytes.
+        /// The next preamble step.
         case arrival
         case room
         /// The connection to a backend, its handshake included.
         case connecting
-        /// The client's first bytes, for which the end of the handshake with the backend waits.
+        /// The client's first bytes, which the final ACK to the backend waits for.
         case firstBytes
         /// The next check for activity.
         case silence
-        /// The end of a side that still sends when the other one is gone.
+        /// The close of the remaining side after the other has closed.
         case lingering
     }
 
-    /// What comes before the client's own bytes, in this order.
+    /// The steps that precede the client's payload, in order.
     enum Arrival {
         case introduction
         case hello
@@ -40,39 +39,39 @@ final class StreamConnection: TimedObject, PoolClient {
     // The client.
     /// Nil before the connection is made and once it is gone.
     var client: StreamSide?
-    /// What is still to come, the next first.
     var arrivals: [Arrival] = []
-    /// Reads the ClientHello where this node ends the client's TLS; nil once that is done.
+    /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
     var helloHandler: ClientHelloHandler?
     /// Reads the ClientHello where TLS is passed through.
     var helloReader = ClientHelloReader()
     var clientTLS: ClientTLS?
     var hello: ClientHello?
     var source = RequestClient()
-    /// What counts for the client until the end, where there is a limit on that.
+    /// The stream's slot in `client_limit`, if one is set.
     var counted: CountedConnection?
     /// The client's PROXY header; nil without one.
     var introduction: ProxyHeader?
-    /// What the client sent before there was a backend: one read, and what the kernel held when the client had ended.
+    /// Client bytes received before the backend connected: one read, plus the kernel's buffer if the client
+    /// half-closed.
     var held: ByteBuffer?
 
     // The backend.
     var pool: LoopPool?
     var backend: LoopBackend?
-    /// The stream's slot at ``backend``; nil while it is in flight nowhere.
+    /// The stream's slot at ``backend``, if any.
     var lease: Lease?
     var upstream: StreamSide?
-    /// The backend's addresses that are being tried; nil once one has accepted, or none has.
+    /// The backend addresses being tried; nil once connecting has succeeded or failed.
     var round: AddressRound?
     var tried = TriedBackends()
     var hashKey: UInt64 = 0
 
     var record = StreamRecord()
-    /// Whether the node counts it as under way: from when a backend is looked for.
+    /// Whether the stream counts as in flight, which starts with backend selection.
     var isInFlight = false
-    /// Quarters of the idle time in which nothing has passed.
+    /// The number of consecutive idle checks without traffic.
     var quietQuarters = 0
-    /// Bytes that the sides had not taken at the last check.
+    /// The bytes still queued for both sides at the last check.
     var untakenBytes = 0
 
     // Links of the worker's list of streams and of the pool's queue.
@@ -90,7 +89,7 @@ final class StreamConnection: TimedObject, PoolClient {
 
     // MARK: Bytes
 
-    /// Bytes are forwarded from one side to the other.
+    /// Counts forwarded bytes and resets the idle timeout.
     func passed(_ count: Int, from side: StreamStateMachine.Side) {
         self.quietQuarters = 0
         self.machine.passed()
@@ -106,14 +105,14 @@ final class StreamConnection: TimedObject, PoolClient {
         }
     }
 
-    /// Bytes were thrown away, since the other side takes nothing any more.
+    /// Records bytes that were dropped because the other side can no longer receive.
     ///
-    /// That does not restart the idle timeout. But no other backend can take the stream over, since it would miss these bytes.
+    /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
     func lost() { self.machine.passed() }
 
-    /// Whether to read from a side while the other one is not connected: for what comes first, or so that its peer can finish.
+    /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
     ///
-    /// A client's own bytes wait in the kernel until there is a backend.
+    /// The client's payload stays in the kernel until a backend is connected.
     func listens(to side: StreamStateMachine.Side) -> Bool {
         switch self.machine.phase {
         case .arriving, .open, .over: true

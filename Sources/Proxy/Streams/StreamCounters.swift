@@ -1,18 +1,18 @@
 import Backends
 import Statistics
 
-/// Connections and bytes of one tcp listener at one backend, as one event loop counts them.
+/// One event loop's connection and byte counts for one TCP listener and backend.
 final class StreamCounter {
     let pool: String
-    /// Nil for all backends together that have left the pool.
+    /// Nil for the total of all removed backends.
     let backend: BackendShared?
-    /// Connections now.
+    /// The number of open connections.
     var open = 0
-    /// Connections so far.
+    /// The total number of connections.
     var total: UInt64 = 0
-    /// Bytes of clients.
+    /// Bytes received from clients.
     var received: UInt64 = 0
-    /// Bytes of the backend.
+    /// Bytes sent to clients.
     var sent: UInt64 = 0
 
     init(pool: String, backend: BackendShared?) {
@@ -24,14 +24,12 @@ final class StreamCounter {
 /// The counters of one tcp listener on one event loop.
 struct StreamCounters {
     private var counters: [ObjectIdentifier: StreamCounter] = [:]
-    /// Counters of backends that have left their pools, as long as they had connections at the last check.
+    /// The counters of removed backends that still had connections at the last check.
     private var leaving: [StreamCounter] = []
-    /// What those have counted that have none any more, by pool: so totals never fall.
+    /// The accumulated counts of removed backends, by pool, so that totals never decrease.
     private var former: [String: StreamCounter] = [:]
 
-    /// Counts a connection that begins at a backend.
-    ///
-    /// Returns the counter, for its bytes and its end.
+    /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
     mutating func begin(at backend: BackendShared, of pool: LoopPool) -> StreamCounter {
         let key = ObjectIdentifier(backend)
         let counter = self.counters[key] ?? StreamCounter(pool: pool.settings.name, backend: backend)
@@ -41,7 +39,7 @@ struct StreamCounters {
         return counter
     }
 
-    /// A backend has left its pool.
+    /// Retires the counter of a removed backend.
     mutating func part(with backend: BackendShared) {
         if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) { self.leaving.append(counter) }
         for counter in self.leaving where counter.open == 0 {
@@ -54,7 +52,7 @@ struct StreamCounters {
         self.leaving.removeAll { $0.open == 0 }
     }
 
-    /// Parts with all backends that none of these pools has.
+    /// Retires the counters of backends that are in none of these pools.
     mutating func keep(_ pools: [LoopPool]) {
         guard !self.counters.isEmpty || !self.former.isEmpty else { return }
         let known = Set(pools.flatMap { $0.roster.backends.map { ObjectIdentifier($0) } })
@@ -72,9 +70,8 @@ struct StreamCounters {
     }
 }
 
-/// What the counters of several event loops add up to.
+/// TCP stream counters summed across event loops.
 struct StreamTotals: Sendable {
-    /// The backend that was counted, by its names.
     struct Key: Hashable, Sendable {
         var pool: String
         var backend: String
@@ -105,7 +102,7 @@ struct StreamTotals: Sendable {
         for (key, counts) in other.counts { self.counts[key, default: Counts()].merge(counts) }
     }
 
-    /// Sorted by names.
+    /// The counts, sorted by pool and backend name.
     var report: [ListenerReport.Streams] {
         self.counts.sorted { ($0.key.pool, $0.key.backend) < ($1.key.pool, $1.key.backend) }.map { key, counts in
             var streams = ListenerReport.Streams()

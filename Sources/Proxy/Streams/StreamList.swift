@@ -2,7 +2,7 @@ import Backends
 import Balancing
 import Routing
 
-/// The streams of one event loop, newest first: a linked list through them.
+/// An intrusive list of one event loop's TCP streams, newest first.
 ///
 /// Confined to its event loop.
 final class StreamList {
@@ -25,7 +25,7 @@ final class StreamList {
         self.count -= 1
     }
 
-    /// The streams for which a condition holds, as an array: ending one frees a slot, by which others may begin or end.
+    /// Returns the matching streams as an array, since ending one may start or end others.
     private func all(where isMeant: (StreamConnection) -> Bool = { _ in true }) -> [StreamConnection] {
         var found: [StreamConnection] = []
         var stream = self.first
@@ -40,12 +40,12 @@ final class StreamList {
         for stream in self.all() { stream.end(.shutdown) }
     }
 
-    /// Ends those at a backend that is down, or has been drained for long enough.
+    /// Ends the streams to a backend that is down or has finished draining.
     func end(at backend: BackendShared) {
         for stream in self.all(where: { $0.isServed(by: backend) }) { stream.end(.backendWithdrawn) }
     }
 
-    /// Takes over new pools, by name: streams go on at their backends, and count in the new pools.
+    /// Moves streams to the new pools of the same names, keeping their backends.
     func apply(_ pools: [String: LoopPool]) {
         for stream in self.all() { stream.apply(pools) }
     }
@@ -57,9 +57,10 @@ extension StreamConnection {
         self.lease != nil && self.machine.phase == .open && self.backend?.shared === backend
     }
 
-    /// Moves a stream to the pool that a reload has put in the place of its own.
+    /// Moves the stream to its pool's replacement after a reload.
     ///
-    /// A stream whose pool or backend is gone stays with the old one until it ends; one that waits was moved already.
+    /// If its pool or backend was removed, it stays with the old one until it ends. Queued streams have already been
+    /// moved.
     fileprivate func apply(_ pools: [String: LoopPool]) {
         guard self.lease != nil, let pool = self.pool, let successor = pools[pool.settings.name], successor !== pool,
             let own = self.backend?.shared, let backend = successor.backends.first(where: { $0.shared === own })

@@ -1,35 +1,35 @@
 import Routing
 
-/// What is remembered of a stream for metrics and the access log.
+/// The timings and results of a TCP stream, for metrics and the access log.
 ///
-/// Times are nanoseconds of the monotonic clock.
+/// Times are monotonic nanoseconds.
 struct StreamRecord {
     /// When the client connected.
     var started: UInt64 = 0
     /// When the connection to the backend was established; 0 when none was.
     var connected: UInt64 = 0
-    /// Bytes of the client that went to the backend.
+    /// Bytes forwarded from the client to the backend.
     private(set) var bytesIn: UInt64 = 0
-    /// Bytes of the backend that went to the client.
+    /// Bytes forwarded from the backend to the client.
     private(set) var bytesOut: UInt64 = 0
-    /// Backends that failed before.
+    /// The number of failed backend attempts.
     var retries = 0
-    /// The backends that failed, each with its reason, where there is an access log.
+    /// The failed backends and their reasons, for the access log.
     var failedAttempts = ""
-    /// Why it ended before its time; nil when both sides were done.
+    /// Why the stream ended prematurely, or nil after a clean close.
     var reason: AnswerReason?
     /// Counts for listener and backend; nil while there is no backend.
     var counter: StreamCounter?
-    /// Whether all this is in the metrics and the log.
+    /// Whether the stream has been recorded in metrics and the log.
     var isBooked = false
 
-    /// Bytes of the client go to the backend.
+    /// Counts bytes forwarded to the backend.
     mutating func received(_ count: Int) {
         self.bytesIn &+= UInt64(count)
         self.counter?.received &+= UInt64(count)
     }
 
-    /// Bytes of the backend go to the client.
+    /// Counts bytes forwarded to the client.
     mutating func sent(_ count: Int) {
         self.bytesOut &+= UInt64(count)
         self.counter?.sent &+= UInt64(count)

@@ -3,26 +3,25 @@ import HTTPWire
 import NIOCore
 import NIOSSL
 
-/// One of the two connections of a stream: the bytes that it receives are sent to the other one, at once and unchanged.
+/// One of a TCP stream's two connections, which forwards what it receives to the other.
 ///
-/// ``StreamConnection`` decides what begins and ends. Only what a slow receiver does not take is kept, one read at most, and
-/// until it is taken no more is read for that receiver.
+/// ``StreamConnection`` manages its lifecycle. At most one read is buffered for a slow receiver, and reading pauses
+/// until it is sent.
 ///
 /// Confined to its event loop.
 final class StreamSide: ConnectionUser {
-    /// Whose connection it is.
     let side: StreamStateMachine.Side
     /// Nil without TLS.
     let tls: SecuredConnection?
     let connection: Connection
-    /// What broke the connection, if anything did.
+    /// The error that closed the connection, if any.
     private(set) var failure: (any Error)?
-    /// The stream that it belongs to; nil when that has parted with it, or it has ended.
+    /// The owning stream; nil once this side is abandoned or closed.
     private var stream: StreamConnection?
-    /// The other side, which gets its bytes; nil while there is none.
+    /// The side that bytes are forwarded to, if any.
     private var other: StreamSide?
 
-    /// Makes a connection one side of a stream, and gets its events from now on.
+    /// Wraps a connection and becomes its delegate.
     init(
         _ side: StreamStateMachine.Side,
         of stream: StreamConnection,
@@ -37,13 +36,13 @@ final class StreamSide: ConnectionUser {
         connection.user = self
     }
 
-    /// Lets bytes go to the other connection from now on.
+    /// Starts forwarding to the other side.
     func join(_ other: StreamSide) { self.other = other }
 
-    /// Forgets the other connection, which is gone.
+    /// Stops forwarding because the other side has closed.
     func part() { self.other = nil }
 
-    /// Lets the stream go on without this connection, which ends.
+    /// Resets this connection without notifying the stream.
     func abandon() {
         self.stream = nil
         self.other = nil
@@ -70,7 +69,7 @@ final class StreamSide: ConnectionUser {
             self.stream?.lost()
         } else {
             self.stream?.passed(bytes.readableBytes, from: self.side)
-            // They are sent when the read is over, in one packet with the end if that follows.
+            // They are flushed at the end of the read, in one packet with the FIN if that follows.
             other.connection.enqueue(bytes)
         }
     }

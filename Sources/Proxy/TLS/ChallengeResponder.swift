@@ -3,24 +3,24 @@ import Certificates
 import HTTPWire
 import Routing
 
-/// Answers the HTTP challenges by which certificate authorities check that a name leads to these nodes (RFC 8555, 8.3).
+/// Responds to ACME HTTP-01 challenges (RFC 8555 section 8.3).
 ///
-/// Every node can answer: the answer follows from the question and from the account, which all of them have.
+/// Any node can respond, since the response depends only on the token and the shared ACME account.
 struct ChallengeResponder: Sendable {
     private static let path = Array("/.well-known/acme-challenge/".utf8)
     private static let tokenSize = 16...256
 
     private let issued: IssuedCertificates
-    /// Whether a route names the path, and gets what does not belong to an order of these nodes.
+    /// Whether a route names the challenge path, and so receives the challenges that are not for Apus's orders.
     private let isRouted: Bool
 
-    /// What answers at a listener; nil for one to which authorities do not come.
+    /// Returns nil for a listener that does not receive ACME challenges.
     init?(_ issued: IssuedCertificates?, listener: Listener, isRouted: Bool) {
         guard let issued, listener.answersAuthorities else { return nil }
         (self.issued, self.isRouted) = (issued, isRouted)
     }
 
-    /// Whether a route names the path.
+    /// Whether a route names the challenge path.
     static func isNamed(by route: Route) -> Bool {
         switch route.match.path {
         case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
@@ -29,7 +29,7 @@ struct ChallengeResponder: Sendable {
         }
     }
 
-    /// The answer to a request for a path; nil for one that is routed as usual.
+    /// Returns the challenge response for a path, or nil if the request is routed normally.
     func answer(to path: UnsafeRawBufferPointer) -> RouteAnswer? {
         guard Self.tokenSize.contains(path.count - Self.path.count), path.starts(with: Self.path) else { return nil }
         let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.path.count))

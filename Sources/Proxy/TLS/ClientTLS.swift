@@ -4,18 +4,18 @@ import NIOCore
 import NIOSSL
 import Routing
 
-/// The owner of a TLS handshake, which may be ended to make room for others.
+/// The owner of a TLS handshake, which may be evicted at the handshake limit.
 protocol HandshakeOwner: AnyObject {
     func endHandshake(_ failure: HandshakeFailure)
 }
 
 extension ClientConnection: HandshakeOwner {}
 
-/// What requests and logs know of a client's TLS.
+/// A client's TLS details, for requests and logs.
 protocol ClientSecurity: ClientIdentity {
-    /// The certificate that it was shown; nil where the listener has no other.
+    /// The server certificate that was presented, or nil if the listener has only one.
     var shown: ShownCertificate? { get set }
-    /// The version of TLS that was agreed upon; nil before.
+    /// The negotiated TLS version; nil until the handshake completes.
     var version: StaticString? { get }
 }
 
@@ -24,15 +24,15 @@ final class ClientTLS: SecuredConnection, ClientSecurity {
     var subject = ""
     var shown: ShownCertificate?
     var version: StaticString?
-    /// Whose connection it is, while the handshake is under way.
+    /// The owning connection, set only during the handshake.
     fileprivate(set) var owner: (any HandshakeOwner)?
-    /// Whether the handshake is under way.
+    /// Whether the handshake is in progress.
     var isQueued: Bool { self.owner != nil }
     fileprivate var next: ClientTLS?
     fileprivate unowned(unsafe) var previous: ClientTLS?
 }
 
-/// A listener's handshakes under way on one event loop, the oldest first.
+/// A listener's handshakes in progress on one event loop, oldest first.
 struct HandshakeQueue {
     private var first: ClientTLS?
     private unowned(unsafe) var last: ClientTLS?
@@ -59,17 +59,15 @@ struct HandshakeQueue {
         self.count -= 1
     }
 
-    /// Whose handshake has been under way longest.
+    /// The owner of the oldest handshake.
     var oldest: (any HandshakeOwner)? { self.first?.owner }
 }
 
 extension LoopListener {
-    /// A handshake begins.
+    /// Registers a handshake, evicting the oldest at the limit.
     ///
-    /// A client that sends nothing would hold a slot until its timeout. So where all are taken the oldest handshake is ended for
-    /// the newest, which may be meant in earnest.
-    ///
-    /// `loops`: Event loops of the node, each of which has an equal share of the limit.
+    /// Otherwise silent clients could hold every slot until they time out. The limit is split equally between `loops`
+    /// event loops.
     func beginHandshake(_ tls: ClientTLS, of owner: any HandshakeOwner, loops: Int) {
         if self.handshakes.count >= max(1, self.settings.handshakes.limit / loops) {
             self.handshakes.oldest?.endHandshake(.limit)

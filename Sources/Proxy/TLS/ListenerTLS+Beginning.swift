@@ -6,11 +6,12 @@ import NIOCore
 import NIOSSL
 import NIOTLS
 
-/// The beginning of a client's TLS.
+/// TLS setup for client connections.
 ///
-/// Protocol and certificate are chosen by the ClientHello here, where the TLS library does not look at all of it.
+/// The ClientHello is inspected here to select the protocol and certificate, since the TLS library does not use all of
+/// it.
 extension ListenerTLS {
-    /// The record of an alert that ends a handshake.
+    /// Returns a fatal TLS alert record.
     private static func alert(_ description: UInt8) -> ByteBuffer {
         ByteBuffer(bytes: [21, 3, 3, 0, 2, 2, description])
     }
@@ -19,7 +20,7 @@ extension ListenerTLS {
     /// No certificate for the name that the client asks for (RFC 6066 section 3).
     private static let unrecognizedName: UInt8 = 112
 
-    /// Adds the TLS handlers of one connection, behind those that are there.
+    /// Appends a connection's TLS handlers to the pipeline.
     func begin(in pipeline: ChannelPipeline.SynchronousOperations) throws -> ClientTLS {
         let snapshot = self.snapshot
         let tls = ClientTLS(snapshot.handler(snapshot.context))
@@ -37,7 +38,9 @@ extension ListenerTLS {
         return tls
     }
 
-    /// Looks at a ClientHello before the library does; false when it has had its answer.
+    /// Inspects a ClientHello before the TLS library does.
+    ///
+    /// Returns false if the handshake was rejected.
     private func meet(
         _ hello: ClientHello,
         _ tls: ClientTLS,
@@ -67,7 +70,7 @@ extension ListenerTLS {
         }
         guard let choice = snapshot.choice else { return true }
         let place = choice.place(for: hello)
-        // A client that names no host could not have asked for another certificate.
+        // Without SNI, the client could not have selected another certificate.
         if hello.serverName != nil { tls.shown = ShownCertificate(choice, place: place) }
         if let other = snapshot.others[place], place != choice.place(forName: hello.serverName) {
             do { try tls.change(to: snapshot.handler(other), in: context.channel) } catch { return false }
@@ -76,9 +79,9 @@ extension ListenerTLS {
     }
 }
 
-/// Follows the TLS of an authority that came for a certificate that proves a name, and ends the connection after the handshake.
+/// Closes an ACME TLS-ALPN-01 validation connection after its handshake.
 ///
-/// Nothing is served on it: the listener may ask other clients for certificates.
+/// It must serve no requests, because it bypasses the listener's client certificate check.
 private final class ProofHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

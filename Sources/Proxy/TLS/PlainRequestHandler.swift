@@ -5,20 +5,20 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Leads a client to `https` that speaks HTTP without TLS to a port with TLS, and writes a line about it to the access log.
+/// Redirects a plain HTTP request on a TLS port to `https`, and writes it to the access log.
 ///
-/// It stands before the TLS of a client's connection until the first byte, which tells them apart. Confined to its event loop.
+/// It sits in front of the TLS handler until the first byte identifies the protocol. Confined to its event loop.
 final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private static let headEnd = Array("\r\n\r\n".utf8)
 
-    /// Whose connection it is; nil once the handler has left the pipeline.
+    /// The owning connection; nil once the handler is removed.
     ///
-    /// Not weak: Swift counts all references to an object in a slower way once it has had a weak one.
+    /// It is not weak, because a weak reference permanently slows an object's reference counting.
     var client: ClientConnection?
-    /// What has come of the request's head; nil before the first byte.
+    /// The request head received so far; nil before the first byte.
     private var head: ByteBuffer?
     private var isAnswered = false
     private var context: ChannelHandlerContext?
@@ -31,7 +31,7 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        // What follows the request is thrown away: a connection with unread bytes would be reset, and the answer lost.
+        // Discard further input: closing with unread data would reset the connection and lose the response.
         guard !self.isAnswered else { return }
         var bytes = self.unwrapInboundIn(data)
         if self.head == nil, !Self.isPlain(bytes) {
@@ -51,7 +51,7 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        // The client has had its answer.
+        // Close once the client has its response and half-closes.
         if self.isAnswered, case ChannelEvent.inputClosed? = event as? ChannelEvent {
             context.close(promise: nil)
         } else {
@@ -59,7 +59,7 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
         }
     }
 
-    /// Whether a connection begins with a request's method, and not as TLS does; HTTP/2 begins in a way of its own.
+    /// Whether the input starts with an HTTP/1 method rather than a TLS record or the HTTP/2 preface.
     private static func isPlain(_ bytes: ByteBuffer) -> Bool {
         let view = bytes.readableBytesView
         guard let first = view.first, (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(first) else { return false }
@@ -82,20 +82,23 @@ final class PlainRequestHandler: ChannelInboundHandler, RemovableChannelHandler,
 }
 
 extension LoopListener {
-    /// A copy of the listener that answers this request by a redirect to the same URL with `https`, or by a sentence; nil where there is no
-    /// such route.
+    /// Returns a listener copy that redirects to `https`, or explains the problem if the request has no host.
+    ///
+    /// Returns nil if that route cannot be compiled.
     fileprivate func leadingToTLS(_ head: ByteBuffer) -> LoopListener? {
         let host = head.withUnsafeReadableBytes { FieldLines.list(of: "host", in: $0) } ?? []
         guard let router = try? Router([host.isEmpty ? Route.askingForTLS : .toTLS]) else { return nil }
         let own = self.copy(with: router)
-        // So its connection ends with the answer.
+        // Close the connection after the response.
         own.isRemoved = true
         return own
     }
 }
 
 extension ClientConnection {
-    /// The client has sent a request where its handshake should be, and gets an answer within the time for that.
+    /// Counts the plain request as a failed handshake.
+    ///
+    /// The handshake timeout still applies to the response.
     fileprivate func notePlainRequest() {
         guard let tls = self.tls, tls.isQueued else { return }
         self.listener.metrics.handshakeFailures[Int(HandshakeFailure.plainHTTP.rawValue)] &+= 1

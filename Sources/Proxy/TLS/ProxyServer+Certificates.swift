@@ -7,9 +7,9 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// Keeps certificates up to date with their files.
+/// Reloading of certificate files.
 extension ProxyServer {
-    /// Listeners with TLS, also those that are about to open.
+    /// The listeners with TLS, including those about to open.
     package var securedListeners: [(name: String, tls: ListenerTLS)] {
         self.state.withLockedValue { state in
             let coming = [state.opening].compactMap(\.self) + state.bound
@@ -18,15 +18,16 @@ extension ProxyServer {
         }
     }
 
-    /// Checks the files of all certificates, and reads those that have changed.
+    /// Reloads the certificate files that have changed.
     ///
-    /// No exchange is touched. Connections to backends that were made with other files serve no further one, and those of
-    /// clients end with their next answer where other authorities are trusted. A few system calls a file; what is unchanged is not read.
+    /// Active exchanges are unaffected. Backend connections made with the old files are not reused, and client
+    /// connections close after their next response if the trusted CAs changed. An unchanged file costs a few system
+    /// calls and is not read.
     package func refreshCertificates() async {
         let (listeners, pools) = self.state.withLockedValue { ($0.listeners, $0.pools) }
         var watched: [(label: String, name: String, files: any ExpiringFiles)] = []
         for listener in listeners {
-            // The sockets of one listener have it in common.
+            // All sockets of one listener share its TLS settings.
             guard let tls = listener.tls, watched.last?.files as? ListenerTLS !== tls else { continue }
             watched.append(("listener", listener.name, tls))
         }
@@ -34,7 +35,7 @@ extension ProxyServer {
         guard !watched.isEmpty else { return }
         let looked = watched
         let (logger, expiries) = (self.logger, self.expiries)
-        // On a thread that may block.
+        // File I/O blocks, so use the thread pool.
         let taken = try? await NIOThreadPool.singleton.runIfActive {
             defer { Self.tellExpiries(of: looked.map(\.files), expiries, logger) }
             return looked.compactMap { label, name, files in
@@ -43,7 +44,7 @@ extension ProxyServer {
                 Self.tell(change, label, name, logger)
                 for reason in (files as? ListenerTLS)?.untoldRefusals(at: Int(time(nil))) ?? [] {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
-                    logger.warning("clients are turned away: no good list of revoked certificates", metadata: metadata)
+                    logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
                 }
                 guard change == .taken, before == nil || (files as? BackendTLS)?.context !== before else { return nil }
                 return files
@@ -52,14 +53,14 @@ extension ProxyServer {
         if let taken, !taken.isEmpty { await self.certificatesChanged(of: taken.compactMap { $0 as? BackendTLS }) }
     }
 
-    /// Lets connections know that those of these pools, and maybe those of listeners, were made with other files.
+    /// Notifies the event loops that the certificates of these pools, and possibly of listeners, have changed.
     func certificatesChanged(of pools: [BackendTLS]) async {
         for worker in self.workers {
             try? await worker.eventLoop.submit { worker.certificatesChanged(of: pools) }.get()
         }
     }
 
-    /// Names what is about to expire in the log, once a day.
+    /// Warns once a day about certificates and CRLs that expire soon.
     private static func tellExpiries(
         of files: [any ExpiringFiles],
         _ told: NIOLockedValueBox<ToldReasons>,
@@ -69,7 +70,7 @@ extension ProxyServer {
         // Listeners and pools may have files in common.
         let notices = Set(files.flatMap { $0.expiryNotices(at: now) }).sorted()
         for notice in told.withLockedValue({ $0.untold(notices, at: now) }) {
-            logger.warning("certificates or their lists expire soon", metadata: ["reason": "\(notice)"])
+            logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }
     }
 
@@ -77,10 +78,10 @@ extension ProxyServer {
         var metadata: Logger.Metadata = [label: "\(name)"]
         switch change {
         case .none: break
-        case .taken: logger.notice("certificates read anew", metadata: metadata)
+        case .taken: logger.notice("certificates reloaded", metadata: metadata)
         case .refused(let reason):
             metadata["reason"] = "\(reason)"
-            logger.error("changed certificates cannot be used; going on with those before", metadata: metadata)
+            logger.error("failed to reload certificates; keeping the previous ones", metadata: metadata)
         }
     }
 }

@@ -3,12 +3,12 @@ import Certificates
 import NIOCore
 import Tracing
 
-/// Takes spans by OTLP over HTTP, in the binary encoding: OpenTelemetry's libraries send that unless told otherwise, and there are
-/// collectors that take no JSON.
+/// Sends spans to an OpenTelemetry collector with OTLP/HTTP.
+///
+/// It uses protobuf, the default of the OpenTelemetry SDKs, since some collectors do not accept JSON.
 struct Collector: Sendable {
-    /// How long it may take for one message, as OpenTelemetry's libraries have it.
+    /// The timeout per request, as in the OpenTelemetry SDKs.
     static let patience = Duration.seconds(10)
-    /// Bytes of an answer that are read.
     private static let answerSize = 65_536
 
     let traces: Traces
@@ -17,16 +17,12 @@ struct Collector: Sendable {
     private let source: SpanSource
     private let client: HTTPClient
 
-    /// The collector of a configuration.
+    /// Creates a client for the configured collector.
     ///
-    /// - Parameters:
-    ///   - traces: The configuration's section.
-    ///   - node: The attributes of this node, unless the configuration names others.
-    ///   - version: The program's.
-    ///   - eventLoop: Where connections to it live.
-    /// - Throws: What is wrong with the authorities' certificates.
+    /// `node` holds the default resource attributes, which the configuration may override. Throws if the URL or the CA
+    /// certificates are invalid.
     init(_ traces: Traces, node: [String: String], version: String, eventLoop: any EventLoop) throws {
-        guard let address = WebAddress(traces.url) else { throw HTTPClient.Failure(text: "traces.to is no URL") }
+        guard let address = WebAddress(traces.url) else { throw HTTPClient.Failure(text: "traces.to is not a URL") }
         self.traces = traces
         self.address = address
         self.fields =
@@ -36,7 +32,7 @@ struct Collector: Sendable {
         self.client = try HTTPClient(trusting: traces.authorities, eventLoop: eventLoop)
     }
 
-    /// Sends spans; returns what became of them, and the problem if there is one.
+    /// Exports spans, and returns the outcome and any error message.
     func send(_ spans: [SpanBatch], within time: Duration) async -> (outcome: SpanQueue.Outcome, trouble: String?) {
         let request = HTTPClient.Request(
             method: "POST",
@@ -53,8 +49,8 @@ struct Collector: Sendable {
                 retryAfter: answer["retry-after"],
                 body: answer.body
             )
-            guard case .taken(let refused) = outcome else { return (outcome, "it answers \(answer.status)") }
-            return (outcome, refused == 0 ? nil : "it refuses spans: \(PartialSuccess(answer.body).reason)")
+            guard case .taken(let refused) = outcome else { return (outcome, "status \(answer.status)") }
+            return (outcome, refused == 0 ? nil : "spans rejected: \(PartialSuccess(answer.body).reason)")
         } catch {
             return (.postponed(seconds: nil), error.text)
         }

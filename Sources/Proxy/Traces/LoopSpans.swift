@@ -1,21 +1,21 @@
 import Tracing
 
-/// Spans of one event loop that have ended, gathered until they are handed over.
+/// Batches one event loop's finished spans for the exporter.
 struct LoopSpans {
-    /// Bytes gathered before that.
+    /// The number of buffered bytes that triggers a flush.
     private static let batchSize = 65_536
 
     private var batch = SpanBatch()
-    /// Gets the spans; nil in tests, where nobody does.
+    /// Nil in tests.
     var exporter: SpanExporter?
 
-    /// Ends a span, which is written into the batch.
+    /// Calls `end` to write a finished span into the batch.
     mutating func add(_ end: (inout SpanBatch) -> Void) {
         end(&self.batch)
         if self.batch.bytes.count >= Self.batchSize { self.flush() }
     }
 
-    /// Hands over what is gathered.
+    /// Passes the batch to the exporter.
     mutating func flush() {
         guard self.batch.count > 0, let exporter = self.exporter else { return }
         exporter.take(self.batch)

@@ -3,9 +3,9 @@ import Backends
 import NIOCore
 import Tracing
 
-/// Spans on their way out of the node.
+/// Trace export.
 extension ProxyServer {
-    /// The collector of a configuration; nil for one without.
+    /// Creates the client for the configured collector, if any.
     static func collector(
         of configuration: Configuration,
         for name: String,
@@ -20,13 +20,15 @@ extension ProxyServer {
         }
     }
 
-    /// The same for a reload.
+    /// Creates the collector client for a reload.
     func collector(of configuration: Configuration) throws -> Collector? {
         let name = self.maker.surroundings.nodeName
         return try Self.collector(of: configuration, for: name, version: self.version, on: self.controlLoop)
     }
 
-    /// Hands over the spans that have ended and begins to send what is due; to be called every second.
+    /// Flushes finished spans and starts any export that is due.
+    ///
+    /// Call it every second.
     package func exportSpans() {
         for worker in self.workers { worker.eventLoop.execute { worker.spans.flush() } }
         self.spans.proceed()

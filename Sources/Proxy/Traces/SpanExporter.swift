@@ -3,29 +3,28 @@ import Logging
 import NIOConcurrencyHelpers
 import Tracing
 
-/// Sends spans to a collector, outside the event loops: however slow the collector is, no request waits for it.
+/// Exports spans off the event loops, so that a slow collector never delays requests.
 final class SpanExporter: Sendable {
     private struct State {
         var queue = SpanQueue(limit: 0)
         var collector: Collector?
-        /// Whether tracing has ended, so that spans which the collector does not take at once are given up.
+        /// Whether tracing was disabled, so that failed exports are dropped rather than retried.
         var isRetired = false
         var isSending = false
-        /// What is wrong with the collector now.
+        /// The error of the last export, if it failed.
         var trouble: String?
         var told = Told()
     }
 
-    /// What was logged last.
+    /// The state at the last log message.
     private struct Told {
         var trouble: String?
         var lost: UInt64 = 0
         var time: ContinuousClock.Instant?
     }
 
-    /// The time between two log lines: where something has changed, and where more was lost.
+    /// The minimum time between log messages about a status change, and about further losses.
     private static let tellingIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
-    /// How long sending the last spans may take when the node shuts down.
     private static let lastPatience = Duration.seconds(3)
 
     private let state = NIOLockedValueBox(State())
@@ -34,10 +33,12 @@ final class SpanExporter: Sendable {
 
     init(logger: Logger) { self.logger = logger }
 
-    /// What became of all spans so far.
+    /// The cumulative span counts by outcome.
     var counts: SpanQueue.Counts { self.state.withLockedValue { $0.queue.counts } }
 
-    /// The configuration in force has another collector, or none: what waits goes to the last one.
+    /// Switches to a new collector.
+    ///
+    /// If it is nil, queued spans still go to the previous one.
     func use(_ collector: Collector?) {
         self.state.withLockedValue { state in
             state.isRetired = collector == nil
@@ -50,7 +51,7 @@ final class SpanExporter: Sendable {
 
     func take(_ batch: SpanBatch) { self.state.withLockedValue { $0.queue.add(batch) } }
 
-    /// Sends what is due, unless that is under way; returns at once.
+    /// Starts a background export unless one is running.
     func proceed() {
         let isFree = self.state.withLockedValue { state in
             defer { state.isSending = true }
@@ -64,7 +65,7 @@ final class SpanExporter: Sendable {
         }
     }
 
-    /// Sends the last spans, as far as the collector takes them in a moment.
+    /// Exports the remaining spans within the shutdown timeout, and drops the rest.
     func finish() async {
         let end = ContinuousClock.now + Self.lastPatience
         while .now < end, await self.sendNext(now: .infinity, within: end - .now) {}
@@ -74,7 +75,9 @@ final class SpanExporter: Sendable {
 
     private var seconds: Double { (ContinuousClock.now - self.start) / .seconds(1) }
 
-    /// Sends one message; false when there is none, or when the collector has not taken it.
+    /// Sends one request.
+    ///
+    /// Returns false if nothing is due or the export must be retried.
     private func sendNext(now: Double, within time: Duration) async -> Bool {
         let next = self.state.withLockedValue { state in
             state.collector.map { ($0, state.queue.take(now: now)) }
@@ -90,7 +93,7 @@ final class SpanExporter: Sendable {
         }
     }
 
-    /// Tells an operator what has become wrong, how much was lost, and when all is well again; not for each span.
+    /// Logs export failures, lost spans and recovery, with rate limiting.
     private func tell(isEnd: Bool = false) {
         let news = self.state.withLockedValue { state -> (trouble: String?, wasTrouble: Bool, lost: UInt64)? in
             let told = state.told
@@ -106,13 +109,13 @@ final class SpanExporter: Sendable {
         let lost = "\(news.lost)"
         if let trouble = news.trouble {
             self.logger.warning(
-                "the collector does not take all spans",
+                "failed to export spans",
                 metadata: ["reason": "\(trouble)", "lost": "\(lost)"]
             )
         } else if news.wasTrouble {
-            self.logger.notice("the collector takes all spans again", metadata: ["lost": "\(lost)"])
+            self.logger.notice("span export recovered", metadata: ["lost": "\(lost)"])
         } else {
-            self.logger.warning("spans were lost, since the collector was too slow", metadata: ["lost": "\(lost)"])
+            self.logger.warning("dropped spans because the collector is too slow", metadata: ["lost": "\(lost)"])
         }
     }
 }

@@ -7,9 +7,9 @@ import NIOCore
 import Routing
 import Tracing
 
-/// The spans of exchanges: each has one between the client's and the backend's, by OpenTelemetry's conventions for HTTP.
+/// Creates one span per exchange, between the client's and the backend's, following OpenTelemetry's HTTP conventions.
 enum Spans {
-    // MARK: The beginning
+    // MARK: Starting a span
 
     /// Begins the span of a request whose head was just parsed.
     static func begin(
@@ -31,7 +31,7 @@ enum Spans {
         return span
     }
 
-    /// The client's span; nil where the request names none, or several.
+    /// Returns the parent from `traceparent`, or nil if the header is missing or repeated.
     private static func parent(of request: RequestView) -> TraceContext? {
         let parser = request.parser
         var found: HeaderField?
@@ -42,7 +42,7 @@ enum Spans {
         return found.flatMap { TraceContext($0.value.slice(of: request.bytes)) }
     }
 
-    /// The value of the first `tracestate` field; nil where there is none, or where it breaks the rules.
+    /// Returns the first `tracestate` value, or nil if the header is missing or invalid.
     private static func state(of request: RequestView) -> UnsafeRawBufferPointer? {
         let parser = request.parser
         var state = TraceState()
@@ -76,11 +76,11 @@ enum Spans {
         span.add("apus.listener", exchange.connection.listener.name)
     }
 
-    // MARK: Meanwhile
+    // MARK: During the exchange
 
-    /// Notes the route; it may leave its requests without spans.
+    /// Adds the route's attributes, or drops the span if the route disables tracing.
     static func follow(_ exchange: Exchange, by place: RoutePlace) {
-        // A request to a service of `forward_auth` has a route of its own, which its listener may not have.
+        // A `forward_auth` subrequest uses a synthetic route that the listener may not have.
         guard let route = exchange.connection.listener.settings.routes.label(at: place) else { return }
         guard route.isTraced else {
             exchange.span = nil
@@ -90,13 +90,13 @@ enum Spans {
         if span.isRecorded {
             span.paths = route.path?.label ?? ""
             if !span.paths.isEmpty { span.add("http.route", span.paths) }
-            // As metrics have it.
+            // The same route number as in metrics.
             span.add("apus.route", "\(route.number)")
         }
         exchange.span = span
     }
 
-    /// Calls a closure with a rewrite by which the backend's span becomes a child of this one.
+    /// Calls `write` with a rewrite that makes this span the parent of the backend's.
     static func pass(_ span: SpanRecord, by rewrite: RequestRewrite, _ write: (RequestRewrite) -> Void) {
         span.context.withText { text in
             var rewrite = rewrite
@@ -106,7 +106,7 @@ enum Spans {
         }
     }
 
-    /// Another backend gets the request as well, or in the place of one that failed.
+    /// Adds a retry or hedge event.
     static func note(_ failure: BackendFailure, of backend: LoopBackend, in exchange: Exchange, isHedge: Bool) {
         guard var span = exchange.span.take() else { return }
         if span.isRecorded {
@@ -119,7 +119,7 @@ enum Spans {
         exchange.span = span
     }
 
-    // MARK: The end
+    // MARK: Ending a span
 
     /// Ends the span with its exchange, and returns its ids.
     static func close(_ exchange: Exchange, _ reason: AnswerReason?) -> TraceContext? {
@@ -128,7 +128,7 @@ enum Spans {
         return span.context
     }
 
-    /// Ends the span of a request for another protocol as soon as that is agreed on: the connection may last for days.
+    /// Ends an upgrade request's span when the tunnel opens, since the tunnel may last for days.
     static func tunnelOpened(for exchange: Exchange) {
         guard var span = exchange.span.take() else { return }
         if span.isRecorded { self.end(&span, of: exchange, nil) }
@@ -162,7 +162,7 @@ enum Spans {
         }
     }
 
-    /// The name of a status of gRPC that is the server's failure; nil for success, and for what clients do wrong.
+    /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
     private static func failure(ofCall status: Int) -> StaticString? {
         switch status {
         case 2: "UNKNOWN"
@@ -177,16 +177,14 @@ enum Spans {
 }
 
 extension AnswerReason {
-    /// Whether a span that ends so has failed: a wrong request that got its answer has not, but one without a whole answer has,
-    /// whoever is to blame.
+    /// Whether the span is marked as failed: a 5xx, or an incomplete response whichever side caused it.
     fileprivate var isFailure: Bool { self.status == 0 || self.status >= 500 }
 }
 
 extension HTTPWire.Method {
-    /// The name by OpenTelemetry's conventions, which have one for all that clients may invent.
+    /// The OpenTelemetry method name, which is `_OTHER` for nonstandard methods.
     fileprivate var conventionalName: StaticString { self == .other ? "_OTHER" : self.spanName }
 
-    /// What spans are called by.
     fileprivate var spanName: StaticString {
         switch self {
         case .get: "GET"
@@ -204,7 +202,7 @@ extension HTTPWire.Method {
 }
 
 extension ByteBuffer {
-    /// Writes which trace a line of the access log belongs to, as fields of JSON.
+    /// Appends the trace and span IDs to a JSON access log line.
     mutating func write(_ trace: TraceContext) {
         self.writeStaticString(",\"trace_id\":\"")
         self.writeString(trace.traceText)

@@ -3,12 +3,12 @@ import HTTPWire
 import Routing
 import Tracing
 
-/// How the requests of a listener are traced, prepared once.
+/// A listener's compiled tracing settings.
 final class TraceSettings: Sendable {
     let sampler: SpanSampler
-    /// Whether the traces of clients go on here.
+    /// Whether incoming trace contexts are continued.
     let followsParents: Bool
-    /// The field by which requests say whether they are sampled; nil for none.
+    /// The request header that forces sampling on or off, if any.
     private let header: RequestField?
 
     /// Nil for a listener whose requests have no spans.
@@ -19,7 +19,7 @@ final class TraceSettings: Sendable {
         self.header = sample.header.map { RequestField($0) }
     }
 
-    /// Whether a request asks to be sampled, or not to be; nil for one that says nothing of it.
+    /// Returns the request's sampling preference, or nil if it has none.
     func wish(of request: RequestView) -> Bool? {
         self.header?.withFirst(in: request) { value in
             value.map { !["0", "false", "off", "no"].contains(String(decoding: $0, as: UTF8.self).lowercased()) }
@@ -28,7 +28,7 @@ final class TraceSettings: Sendable {
 }
 
 extension Route.Path {
-    /// What spans call the paths that it matches, such as `/api/*`.
+    /// The `http.route` value, such as `/api/*`.
     var label: String {
         switch self {
         case .exact(let path): path

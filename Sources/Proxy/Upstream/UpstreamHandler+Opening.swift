@@ -3,19 +3,19 @@ import EventLoops
 import NIOCore
 import NIOSSL
 
-/// Opening a connection: the backend's addresses one after the other, and the handshake with the one that accepts.
+/// Connection setup: trying each backend address, and the TLS handshake.
 extension UpstreamHandler {
     /// The state of a connection that is being opened.
     struct Opening {
-        /// The address that is being connected to, and those behind it.
+        /// The current and remaining addresses to try.
         let round: AddressRound
-        /// When connecting to it began, in nanoseconds of the monotonic clock.
+        /// When connecting started, in monotonic nanoseconds.
         let began: UInt64
-        /// Whether it has accepted, so that the handshake is under way.
+        /// Whether TCP has connected and the TLS handshake is in progress.
         var isAccepted = false
     }
 
-    /// Connects to one address of the backend; the pool is told of the result by `connectEnded` or `connectFailed`.
+    /// Connects to one backend address, then calls the pool's `connectEnded` or `connectFailed`.
     func connect(_ round: AddressRound, now: UInt64) {
         self.opening = Opening(round: round, began: now)
         self.pool.worker.timers.set(self, now: now, after: round.timeout)
@@ -25,9 +25,11 @@ extension UpstreamHandler {
         self.use(worker.connector.connect(to: round.address, by: self.tls, after: header, for: worker))
     }
 
-    /// An address has accepted the connection.
+    /// Handles the TCP connect.
+    ///
+    /// A TLS handshake gets the rest of the connect timeout.
     func accepted() {
-        // A stream of HTTP/2 is opened by its lane, and has no such state.
+        // An HTTP/2 stream has no connect state.
         guard let opening = self.opening else { return }
         guard self.tls != nil else {
             self.isReady()
@@ -38,7 +40,7 @@ extension UpstreamHandler {
         self.pool.worker.timers.set(self, now: now, after: opening.round.end > now ? opening.round.end - now : 1)
     }
 
-    /// Its handshake is done; `agreed`: the protocol that both sides speak.
+    /// Hands the connection to the HTTP/2 pool if ALPN selected `h2`, or else marks it ready.
     func handshakeEnded(_ agreed: String?) {
         guard let tls = self.tls, !tls.isEstablished else { return }
         tls.isEstablished = true
@@ -59,7 +61,7 @@ extension UpstreamHandler {
         self.pool.connectEnded(self, .success(()))
     }
 
-    /// The connection could not be opened.
+    /// Reports a failed TCP connect or TLS handshake to the pool.
     func openingFailed(_ opening: Opening) {
         if opening.isAccepted {
             self.pool.connectEnded(self, .failure(self.lastError ?? NIOSSLError.uncleanShutdown))

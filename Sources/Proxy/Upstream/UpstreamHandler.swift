@@ -3,54 +3,53 @@ import Certificates
 import EventLoops
 import NIOCore
 
-/// One connection to a backend: leased to one exchange at a time, idle in between.
+/// A backend connection that serves one exchange at a time and is pooled in between.
 ///
-/// `+Opening` establishes the connection. Confined to its event loop, like all that serves a connection; that makes the unchecked
-/// conformance sound.
+/// Confined to its event loop, which makes the unchecked conformance sound.
 final class UpstreamHandler: TimedObject, @unchecked Sendable {
     /// The pool that keeps this connection when it is idle.
     let pool: LoopPool
     let backend: LoopBackend
     /// The backend's generation when the connection was made.
     let generation: UInt32
-    /// Nil for a backend that speaks without TLS.
+    /// Nil for a plaintext backend.
     let tls: SecuredConnection?
-    /// The only host that it serves, since its TLS was asked for that; nil where it serves all.
+    /// The SNI host that this connection is dedicated to, or nil if it serves all.
     let host: String?
-    /// The connection under this one; nil before it is being opened and once it is over.
+    /// The underlying transport; nil before connecting and after closing.
     private(set) var connection: Connection?
     /// The state of connecting; nil once the connection is established, and for a stream of HTTP/2.
     var opening: Opening?
-    /// The exchange that leases this connection; nil while it is idle or nobody waits for it any more.
+    /// The exchange using this connection; nil while it is idle or abandoned.
     var exchange: Exchange?
-    /// The PROXY header that it begins with, which names the only client that it serves; nil in pools that send none.
+    /// The PROXY header, which dedicates the connection to one client; nil in pools without `send_proxy`.
     var announcement: ProxyAnnouncement?
-    /// The logins that it is one of, whose client alone it serves; nil where no client may have logged it in.
+    /// Set if connection-based authentication has pinned the connection to a client.
     var login: ClientLogin?
-    /// Whether the connection was kept before it was leased, so that it may have gone stale.
+    /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
-    /// Whether it is a stream of HTTP/2, which serves one exchange.
+    /// Whether this is a single-use HTTP/2 stream.
     var isStream = false
-    /// Whether it is kept beyond the number that the pool keeps.
+    /// Whether the connection is idle beyond the pool's `keepalive` limit.
     var isExtra = false
     /// Whether the connection is established and not closed.
     private(set) var isOpen = false
     /// Whether bytes are being delivered, and more of the same read may follow.
     private var isInBurst = false
-    /// Set from the end of an exchange until the connection is kept: its request still counts as in flight.
+    /// Set between the end of an exchange and the return to the pool, while the request still counts as in flight.
     private var isReturning = false
     /// The client whose exchange has just ended here; its next request waits until the connection can be reused.
     private var finished: ClientConnection?
-    /// The slot at the backend of the exchange that ended last, until the connection can be reused.
+    /// The last exchange's backend slot, held until the connection is back in the pool.
     private var lease: Lease?
     /// When the last exchange ended.
     private var endedAt: UInt64 = 0
     private var isReadHeld = false
-    /// Whether the backend may finish and still be written to, as in a tunnel.
+    /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
-    /// The rest of an answer that is thrown away.
+    /// Drains a discarded response.
     private var unwanted: UnwantedAnswer?
-    /// The error that broke the connection, where more is known than its end tells.
+    /// A more precise error than the close reports, if any.
     var lastError: (any Error)?
 
     init(pool: LoopPool, backend: LoopBackend, tls: SecuredConnection? = nil, host: String? = nil) {
@@ -70,22 +69,18 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.isOpen = true
     }
 
-    /// Forgets a connection that could not be established.
     func forget() {
         self.connection?.user = nil
         self.connection = nil
     }
 
-    /// The exchange is over and the connection may serve another, when it is certain that nothing more was sent.
+    /// Returns the connection to the pool once it is certain that no data follows the response.
     ///
-    /// Bytes behind the end of a response would be taken for the answer to the next request, and so be handed to another
-    /// client. So the connection is kept only when all is read that had come with the end; what comes until then closes it.
+    /// Extra bytes would be delivered as the next client's response, so everything that arrived with the response is
+    /// read first, and any extra data closes the connection.
     ///
-    /// - Parameters:
-    ///   - finished: Told by `backendReturned()` when the connection is kept, so that the client's next request finds it.
-    ///   - lease: The exchange's slot at the backend: it is given back after the connection is kept, so that a request that waits
-    ///     finds that.
-    ///   - now: From when on the connection is idle.
+    /// Only then is the lease released and the client's `backendReturned()` called, so that the next request finds the
+    /// connection. The idle timeout counts from `now`.
     func exchangeEnded(_ finished: ClientConnection, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
         self.finished = finished
@@ -95,13 +90,9 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         if !self.isInBurst { self.returnIfQuiet() }
     }
 
-    /// The exchange goes on with another backend, and the rest of this one's answer is thrown away.
+    /// Drains a discarded response, holding the lease until that is done.
     ///
-    /// - Parameters:
-    ///   - answer: What is to be read before the connection may serve another exchange; nil when it cannot.
-    ///   - rest: What came of it already.
-    ///   - lease: The exchange's slot at the backend, which stays taken as long as the backend answers.
-    ///   - now: The time.
+    /// A nil `drainer` closes the connection. `rest` is the part of the body already received.
     func leave(_ answer: UnwantedAnswer?, rest: ByteBuffer, _ lease: consuming Lease, now: UInt64) {
         self.exchange = nil
         self.lease = consume lease
@@ -116,7 +107,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.pool.worker.timers.set(self, now: now, after: UnwantedAnswer.time)
     }
 
-    /// Returns the connection to its pool, unless more may have come with the answer's end: that is read first.
+    /// Returns the connection to the pool, first reading any data that may follow the response.
     private func returnIfQuiet() {
         guard self.isReturning, self.unwanted == nil else { return }
         guard let connection = self.connection, connection.mayHaveMore else {
@@ -131,7 +122,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         guard self.isReturning else { return }
         self.isReturning = false
         if self.login?.isOver == true || (self.announcement != nil && self.finished?.isGone != false) {
-            // Its client has gone meanwhile.
+            // The client that this connection is dedicated to has disconnected.
             self.close()
         } else if self.isOpen {
             self.pool.keep(self, now: self.endedAt)
@@ -142,7 +133,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         finished?.backendReturned()
     }
 
-    // MARK: What exchanges ask for
+    // MARK: I/O for exchanges
 
     /// Whether more may be written without growing the queue of unsent bytes over its limit.
     var isWritable: Bool { self.connection?.isWritable ?? true }
@@ -151,22 +142,22 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
 
     func send(_ bytes: ByteBuffer) { self.connection?.send(bytes) }
 
-    /// Lets bytes wait for the flush.
+    /// Queues bytes until the next flush.
     func enqueue(_ bytes: ByteBuffer) { self.connection?.enqueue(bytes) }
 
     func flush() { self.connection?.flush() }
 
-    /// Ends the sending direction behind all that was written.
+    /// Shuts down the write side after pending writes.
     func endOutput() { self.connection?.endOutput() }
 
-    /// Closes the connection at once, with what may be queued.
+    /// Closes the connection immediately.
     func close() {
         self.exchange = nil
         self.opening = nil
         self.connection?.close()
     }
 
-    /// Closes the connection when all is written, or when that takes too long; nobody waits for it any more.
+    /// Detaches the exchange, and closes after pending writes or the idle timeout.
     func closeWhenWritten(now: UInt64) {
         self.exchange = nil
         self.pool.worker.timers.set(self, now: now, after: self.pool.settings.idleTimeout)
@@ -183,7 +174,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         self.connection?.read()
     }
 
-    /// Reads the backend's next bytes, or pauses until the client has taken those before.
+    /// Reads more from the backend, or pauses under back-pressure from the client.
     private func readOn() {
         if let exchange = self.exchange, !exchange.isClientWritable {
             self.isReadHeld = true
@@ -192,7 +183,7 @@ final class UpstreamHandler: TimedObject, @unchecked Sendable {
         }
     }
 
-    /// The age limit of an idle connection, or the end of the time for opening one.
+    /// Handles the connect timeout or the idle timeout.
     override func deadlineReached(now: UInt64) {
         if let opening = self.opening {
             self.lastError = ChannelError.connectTimeout(.nanoseconds(Int64(clamping: now &- opening.began)))
@@ -220,7 +211,7 @@ extension UpstreamHandler: ConnectionUser {
         } else if let unwanted = self.unwanted, unwanted.read(bytes) {
             if unwanted.isComplete { self.unwanted = nil }
         } else {
-            // Bytes on an idle connection belong to no request, so the connection is of no use.
+            // Unsolicited bytes make the connection unusable.
             self.isOpen = false
             self.close()
         }
@@ -238,7 +229,7 @@ extension UpstreamHandler: ConnectionUser {
             exchange.upstreamFinished()
             return
         }
-        // What came before the end is flushed; the connection must not be used for another exchange.
+        // Flush the data received before the EOF. The connection must not be reused.
         self.exchange?.responseReadComplete()
         self.isOpen = false
         self.connection?.close()
@@ -246,7 +237,7 @@ extension UpstreamHandler: ConnectionUser {
 
     func becameWritable() { self.exchange?.upstreamBecameWritable() }
 
-    /// The connection has ended; the exchange or the pool that has it is told once.
+    /// Notifies the owning exchange or pool of the close, once.
     func connectionEnded(_ error: (any Error)?) {
         self.pool.worker.timers.remove(self)
         self.login?.remove(self)

@@ -1,6 +1,6 @@
 import Statistics
 
-/// What one event loop counted for one listener of protocol udp.
+/// The counters of one UDP listener on one event loop.
 struct DatagramMetrics: Sendable {
     /// Datagrams in one direction, and their bytes.
     struct Flow: Sendable {
@@ -18,13 +18,13 @@ struct DatagramMetrics: Sendable {
         }
     }
 
-    /// From clients.
+    /// Datagrams received from clients.
     var requests = Flow()
-    /// From backends.
+    /// Datagrams received from backends.
     var answers = Flow()
-    /// Datagrams that were lost, by ``DatagramLoss``; empty before the first.
+    /// Dropped datagrams, indexed by ``DatagramLoss``; allocated lazily.
     private var losses: [UInt64] = []
-    /// Sessions that are over, by ``SessionEnd``; empty before the first.
+    /// Finished sessions, indexed by ``SessionEnd``; allocated lazily.
     private var ends: [UInt64] = []
 
     mutating func lose(_ count: Int, _ loss: DatagramLoss) {

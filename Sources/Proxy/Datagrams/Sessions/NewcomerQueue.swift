@@ -1,9 +1,9 @@
-/// The sessions of one listener whose clients have not proven themselves, oldest first.
+/// A listener's UDP sessions with unverified source addresses, oldest first.
 ///
-/// Source addresses of datagrams can be spoofed. So where the session limit is reached, a new client replaces another one, and
-/// never one that has sent again after an answer, which proves its address.
+/// Source addresses can be spoofed, so only these sessions are evicted at the session limit. A client is verified once
+/// it sends again after a response.
 ///
-/// A linked list through the sessions, which are owned elsewhere and leave it before they go away.
+/// The list is intrusive and does not own the sessions, which must be removed before they are deallocated.
 struct NewcomerQueue {
     /// The oldest session, which is replaced next.
     private(set) unowned(unsafe) var first: DatagramSession?
@@ -16,7 +16,7 @@ struct NewcomerQueue {
         self.last = session
     }
 
-    /// Takes a session out; one that is not in it stays as it is.
+    /// Removes a session if it is in the queue.
     mutating func remove(_ session: DatagramSession) {
         guard session.isNewcomer else { return }
         session.isNewcomer = false

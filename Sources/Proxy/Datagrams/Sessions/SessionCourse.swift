@@ -1,20 +1,17 @@
-/// The progress of a session, without I/O: what its client sent, what its backend answered, and what follows from that.
+/// Counts a UDP session's datagrams and derives its state from them, without I/O.
 struct SessionCourse {
-    /// Nanoseconds without an answer after which a backend counts as silent.
+    /// Nanoseconds without a response after which a backend counts as silent.
     private static let silence: UInt64 = 3_000_000_000
 
-    /// Answers that each datagram of the client gets; nil when nobody knows.
+    /// The number of responses expected per client datagram, or nil if unknown.
     private let responses: Int?
-    /// Datagrams of the client.
     private(set) var requests = 0
-    /// Datagrams of the backend.
     private(set) var answers = 0
-    /// Whether the client has sent again after an answer: it received that, so its address is not spoofed.
+    /// Whether the client has sent again after a response, which shows that its address is not spoofed.
     private(set) var isProven = false
-    /// When the client sent the first datagram that the present backend has not answered; nil without one.
+    /// When the client sent the oldest datagram that the current backend has not responded to, if any.
     private var waitsSince: UInt64?
 
-    /// A session without any datagrams.
     init(responses: Int?) {
         self.responses = responses
     }
@@ -30,15 +27,15 @@ struct SessionCourse {
         self.answers &+= count
     }
 
-    /// The client's next datagram goes to another backend.
+    /// Resets the silence timer when the session changes backend.
     mutating func leftBackend() { self.waitsSince = nil }
 
-    /// Whether the client has sent for a while and heard nothing, as where nobody answers senders of logs.
+    /// Whether the backend has not responded for a while, which is normal for one-way traffic such as logs.
     func isBackendSilent(now: UInt64) -> Bool { self.waitsSince.map { now >= $0 &+ Self.silence } ?? false }
 
-    /// Whether all expected answers have come.
+    /// Whether all expected responses have arrived.
     var isOver: Bool { self.missing == 0 }
 
-    /// Answers that are still to come; nil when nobody knows.
+    /// The number of responses still expected, or nil if unknown.
     var missing: Int? { self.responses.map { max(0, self.requests &* $0 &- self.answers) } }
 }

@@ -1,12 +1,12 @@
-/// Why a session of UDP is over.
+/// The reason a UDP session ended.
 enum SessionEnd: UInt8, CaseIterable, Sendable {
-    /// Each datagram of the client has its answers.
+    /// All expected responses arrived.
     case answered
-    /// Neither side sent anything for a while.
+    /// The idle timeout expired.
     case idle
-    /// Neither side sent anything for a while, though answers were still expected.
+    /// The idle timeout expired with responses outstanding.
     case unanswered
-    /// The listener's session limit was reached, and this was the oldest session of a client that has not proven its address.
+    /// The session was evicted at the session limit, as the oldest with an unverified address.
     case replaced
     /// No backend of the pool is usable, or all refused.
     case noBackend
@@ -30,15 +30,15 @@ enum SessionEnd: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// Why a datagram was lost.
+/// The reason a datagram was dropped.
 enum DatagramLoss: UInt8, CaseIterable, Sendable {
     /// The listener's session limit was reached, and no session could be replaced.
     case sessionLimit
-    /// Its session found no backend.
+    /// No backend was available.
     case noBackend
-    /// The kernel did not accept it for sending to the backend.
+    /// Sending to the backend failed.
     case toBackend
-    /// The kernel did not accept it for sending to the client.
+    /// Sending to the client failed.
     case toClient
     /// No route matches its client.
     case noRoute
@@ -46,7 +46,7 @@ enum DatagramLoss: UInt8, CaseIterable, Sendable {
     case rateLimited
     /// The client has as many sessions as the listener's `client_limit`.
     case clientLimit
-    /// The listener takes nothing from the client's address.
+    /// The listener denies the client's address.
     case turnedAway
 
     var name: StaticString {

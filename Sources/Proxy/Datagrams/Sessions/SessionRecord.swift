@@ -9,17 +9,17 @@ struct SessionRecord {
     /// The last backend; nil when there was none.
     var backend: BackendShared?
     var end: SessionEnd
-    /// Backends that refused before.
+    /// The number of backend failures.
     var retries: Int
-    /// From the client.
+    /// Traffic received from the client.
     var requests: (datagrams: Int, bytes: UInt64)
-    /// From the backend.
+    /// Traffic received from the backend.
     var answers: (datagrams: Int, bytes: UInt64)
     var nanoseconds: UInt64
 }
 
 extension LoopAccessLog {
-    /// Writes one line for a session that is over; `line` is an empty buffer.
+    /// Logs a finished UDP session, using the empty buffer `line`.
     func write(_ record: SessionRecord, _ line: inout ByteBuffer) {
         self.begin(&line, client: record.client, listener: record.listener)
         let isWritten = self.write(

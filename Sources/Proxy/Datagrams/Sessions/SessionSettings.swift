@@ -2,15 +2,17 @@ import ApusConfiguration
 import EventLoops
 import Routing
 
-/// A UDP listener's settings for sessions, in the form that event loops read.
+/// The compiled session settings of a UDP listener.
 struct SessionSettings: Sendable {
     /// The routes, each with the index of its pool.
     private let routes: [(client: ClientCondition?, pool: Int)]
     /// Nanoseconds of silence that end a session.
     let idleTimeout: UInt64
-    /// Sessions of the listener at a time, of which each event loop has an equal share.
+    /// The maximum number of concurrent sessions, split equally between event loops.
     let limit: Int
-    /// Answers that each datagram of a client gets; nil when only silence ends a session.
+    /// The number of responses expected per client datagram.
+    ///
+    /// If nil, only the idle timeout ends a session.
     let responses: Int?
 
     /// Nil for a listener of another protocol.

@@ -2,21 +2,21 @@ import CLinux
 import EventLoops
 import Glibc
 
-/// The control messages that a datagram has in calls to the kernel: cmsg(3).
+/// The ancillary data of a datagram; see cmsg(3).
 struct ControlMessages {
-    /// Bytes that all of them need, and some more.
+    /// A buffer size that fits all supported control messages.
     static let size = 128
-    /// Length, level and type.
+    /// The size of `cmsghdr`: length, level and type.
     private static let headerSize = MemoryLayout<Int>.size + 8
 
-    /// The node's address that the client sent to, where the socket reports it.
+    /// The datagram's destination address, if the socket reports it.
     private(set) var local = LocalAddress()
-    /// Bytes of each datagram but the last, where the kernel has joined several (UDP GRO); 0 for one datagram.
+    /// The segment size if the kernel coalesced several datagrams (UDP GRO), or 0 for a single datagram.
     private(set) var segmentSize = 0
     /// The ECN field of the IP header (RFC 3168), where the socket reports it.
     private(set) var congestion: UInt8 = 0
 
-    /// Reads what the kernel wrote.
+    /// Parses received control messages.
     init(_ bytes: UnsafeRawPointer, count: Int) {
         var offset = 0
         while offset + Self.headerSize <= count {
@@ -32,7 +32,8 @@ struct ControlMessages {
     private mutating func read(level: CInt, type: CInt, _ data: UnsafeRawPointer, count: Int) {
         switch (level, type) {
         case (CInt(IPPROTO_IP), IP_PKTINFO) where count >= 12:
-            // The interface, the address to answer from, and the one in the packet, which may be a broadcast's.
+            // `in_pktinfo` holds the interface, the local address to reply from, and the destination (maybe a
+            // broadcast).
             self.local = LocalAddress(data + 4, count: 4)
         case (CInt(IPPROTO_IPV6), IPV6_PKTINFO) where count >= 16:
             self.local = LocalAddress(data, count: 16)
@@ -52,7 +53,7 @@ struct ControlMessages {
     /// Bytes that ``write(segmentSize:to:)`` uses.
     static let segmentSpace = space(headerSize + 2)
 
-    /// Writes from which address a datagram is to go; returns the bytes used.
+    /// Writes the source address, and returns the number of bytes used.
     static func write(local: LocalAddress, isIPv6: Bool, to place: UnsafeMutableRawPointer) -> Int {
         let size = isIPv6 ? 20 : 12
         let (level, type) = isIPv6 ? (CInt(IPPROTO_IPV6), IPV6_PKTINFO) : (CInt(IPPROTO_IP), IP_PKTINFO)
@@ -63,14 +64,14 @@ struct ControlMessages {
         return Self.space(Self.headerSize + size)
     }
 
-    /// Writes the ECN field for a datagram to a client of IPv4 or IPv6; returns the bytes used.
+    /// Writes the ECN field, and returns the number of bytes used.
     static func write(congestion: UInt8, toIPv4: Bool, to place: UnsafeMutableRawPointer) -> Int {
         let (level, type) = toIPv4 ? (CInt(IPPROTO_IP), IP_TOS) : (CInt(IPPROTO_IPV6), IPV6_TCLASS)
         Self.begin(level: level, type: type, size: 4, at: place).storeBytes(of: CInt(congestion), as: CInt.self)
         return Self.space(Self.headerSize + 4)
     }
 
-    /// Writes that the bytes are several datagrams of this size; returns the bytes used.
+    /// Writes the UDP GSO segment size, and returns the number of bytes used.
     static func write(segmentSize: Int, to place: UnsafeMutableRawPointer) -> Int {
         let data = Self.begin(level: CInt(IPPROTO_UDP), type: CLINUX_UDP_SEGMENT, size: 2, at: place)
         data.storeBytes(of: UInt16(truncatingIfNeeded: segmentSize), as: UInt16.self)
@@ -89,7 +90,7 @@ struct ControlMessages {
         return place + Self.headerSize
     }
 
-    /// What a message takes with its padding.
+    /// Returns the length with padding, like `CMSG_ALIGN`.
     private static func space(_ length: Int) -> Int {
         (length + MemoryLayout<Int>.size - 1) & ~(MemoryLayout<Int>.size - 1)
     }

@@ -3,41 +3,41 @@ import CLinux
 import EventLoops
 import Glibc
 
-/// The socket by which an event loop sends answers to a listener's clients.
+/// The socket on which an event loop sends datagrams to a listener's clients.
 struct DatagramOutlet {
     /// The listener's socket on this loop.
     let socket: CInt
     let isIPv6: Bool
-    /// Called with how many answers the kernel did not accept.
+    /// Called with the number of datagrams that could not be sent.
     let lost: (_ count: Int) -> Void
 }
 
-/// What one system call put into one slot: a datagram, or several of one size that the kernel has joined.
+/// The contents of one slot: a datagram, or several coalesced by UDP GRO.
 struct ReceivedDatagrams {
-    /// Bytes of all of them.
+    /// The total size.
     let bytes: Int
-    /// Bytes of each but the last; 0 for a single one.
+    /// The size of every datagram but the last, or 0 for a single datagram.
     let segmentSize: Int
 
     var count: Int { self.segmentSize == 0 ? 1 : (self.bytes + self.segmentSize - 1) / self.segmentSize }
 }
 
-/// Buffers, called slots, for the datagrams that one event loop receives or sends with one system call.
+/// The buffers (slots) that one event loop uses for `recvmmsg` and `sendmmsg`.
 ///
-/// Answers are not copied: they are sent from the slot that they were received into, once the client's address has replaced the
-/// backend's there. Answers of one iteration of the event loop are sent with one call, as long as they go out by one socket.
+/// Responses are not copied: each is sent from the slot it was received into, with the address changed to the client's.
+/// Consecutive responses for one socket in an event loop iteration are sent with one call.
 ///
 /// Confined to its event loop.
 final class DatagramBatch {
-    /// Datagrams of one call at most.
+    /// The maximum number of messages per system call.
     static let slotCount = 32
-    /// Bytes of a slot: any datagram fits (65,507), and so do joined ones.
+    /// Large enough for any datagram (65,507 bytes) or coalesced group.
     private static let slotSize = 65_536
     private static let flags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
 
     enum Received {
         case datagrams(Range<Int>)
-        /// There are none, or the socket has an error: the value of errno.
+        /// No datagram is available, or the socket failed, with this errno.
         case failure(CInt)
     }
 
@@ -55,12 +55,14 @@ final class DatagramBatch {
         byteCount: DatagramBatch.slotCount * DatagramBatch.slotSize,
         alignment: 4_096
     )
-    /// By slot, what is to be sent.
+    /// The data to send from each slot.
     private var leaving = [ReceivedDatagrams](
         repeating: ReceivedDatagrams(bytes: 0, segmentSize: 0),
         count: DatagramBatch.slotCount
     )
-    /// How many slots have answers that are to be sent: the first ones; all others are free to receive into.
+    /// The number of leading slots that hold unsent responses.
+    ///
+    /// The rest are free for receiving.
     private var waiting = 0
     private var outlet: DatagramOutlet?
 
@@ -80,19 +82,25 @@ final class DatagramBatch {
 
     // MARK: Receiving
 
-    /// Receives what a listener's clients have sent; the slots are to be given back by ``makeReady(_:)``.
+    /// Receives client datagrams.
+    ///
+    /// The caller must release the slots with ``reset(_:)``.
     func receiveRequests(from socket: CInt) -> Received {
         self.flush()
         return self.receive(from: socket, atMost: Self.slotCount)
     }
 
-    /// Receives at most `limit` answers of a backend; ``answer(_:_:to:congestion:)`` must follow for each slot.
+    /// Receives up to `limit` backend datagrams.
+    ///
+    /// The caller must pass each slot to `enqueueResponse`.
     func receiveAnswers(from socket: CInt, atMost limit: Int, for outlet: DatagramOutlet) -> Received {
         self.makeRoom(for: outlet)
         return self.receive(from: socket, atMost: limit)
     }
 
-    /// A slot for an answer that the node writes itself, and its memory; ``answer(_:_:to:congestion:)`` must follow.
+    /// Returns a slot for a locally generated datagram.
+    ///
+    /// The caller must pass it to `enqueueResponse`.
     func freeSlot(for outlet: DatagramOutlet) -> (slot: Int, memory: UnsafeMutableRawPointer) {
         self.makeRoom(for: outlet)
         return (self.waiting, self.bytes + self.waiting * Self.slotSize)
@@ -148,7 +156,7 @@ final class DatagramBatch {
 
     // MARK: Sending
 
-    /// Forwards what is in a slot by a connected socket; returns the value of errno, 0 when the kernel accepted it.
+    /// Sends a slot on a connected socket, and returns the errno or 0.
     func forward(_ slot: Int, _ arrival: ReceivedDatagrams, to socket: CInt) -> CInt {
         guard arrival.segmentSize > 0 else {
             let content = self.content(slot, arrival)
@@ -160,9 +168,7 @@ final class DatagramBatch {
         return self.sendAlone(slot, by: socket)
     }
 
-    /// Queues the answer in a slot for a client; it is sent with all others of this iteration of the event loop.
-    ///
-    /// `congestion`: The ECN field for its IP header.
+    /// Queues a slot to be sent to a client with the rest of this event loop iteration's datagrams.
     func answer(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath, congestion: UInt8 = 0) {
         var control = 0
         if path.local != LocalAddress() {
@@ -185,7 +191,7 @@ final class DatagramBatch {
         self.waiting = slot + 1
     }
 
-    /// Sends all answers that wait.
+    /// Sends all queued datagrams.
     func flush() {
         guard self.waiting > 0, let outlet = self.outlet else { return }
         var next = 0
@@ -196,7 +202,7 @@ final class DatagramBatch {
                 next += Int(sent)
                 continue
             }
-            // The first of the remaining answers is the one that cannot be sent.
+            // The error belongs to the first unsent datagram.
             if self.sendAlone(next, by: outlet.socket) != 0 {
                 outlet.lost(self.leaving[next].count)
             }
@@ -206,7 +212,9 @@ final class DatagramBatch {
         self.waiting = 0
     }
 
-    /// Sets length and segment size of what is sent from a slot; `control`: bytes of control messages that are there.
+    /// Sets a slot's length and segment size.
+    ///
+    /// `control` is the size of the control messages already written.
     private func prepare(_ slot: Int, _ arrival: ReceivedDatagrams, control: Int) {
         var control = control
         if arrival.segmentSize > 0 {
@@ -214,16 +222,16 @@ final class DatagramBatch {
             control += ControlMessages.write(segmentSize: arrival.segmentSize, to: place)
         }
         self.headers[slot].message.control_length = UInt(control)
-        // The whole content again, since an earlier attempt may have sent it in pieces.
+        // Restore the full range, since an earlier attempt may have sent it segment by segment.
         self.pieces[slot] = clinux_bytes(start: self.bytes + slot * Self.slotSize, count: UInt(arrival.bytes))
         self.leaving[slot] = arrival
     }
 
-    /// Sends one slot; joined datagrams are sent one by one where they cannot be sent joined.
+    /// Sends one slot, falling back to one call per datagram if GSO fails.
     ///
-    /// Not every device can split them, and none can when they are too long for the path.
+    /// GSO fails if the device does not support it or the segments exceed the path MTU.
     ///
-    /// Returns ECONNREFUSED only where nothing was sent: the caller then sends all of it to another backend.
+    /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend the whole slot to another backend.
     private func sendAlone(_ slot: Int, by socket: CInt) -> CInt {
         guard clinux_send(socket, self.headers + slot, 1, Self.flags) < 1 else { return 0 }
         let (code, arrival) = (errno, self.leaving[slot])
@@ -240,7 +248,7 @@ final class DatagramBatch {
                 continue
             }
             if offset == 0 { return ECONNREFUSED }
-            // The error reports the refusal of an earlier piece, and only once; this piece has not been sent.
+            // The error refers to an earlier segment and is reported once. This segment has not been sent.
             if clinux_send(socket, self.headers + slot, 1, Self.flags) < 1 { failure = EIO }
         }
         return failure

@@ -3,21 +3,21 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// The address of this node that a client sent to; empty where a listener has only one.
+/// The destination address of a client's datagram; empty if the listener is bound to a single address.
 struct LocalAddress: Hashable, BitwiseCopyable {
     private var first: UInt64 = 0
     private var second: UInt64 = 0
 
     init() {}
 
-    /// The address of 4 or 16 bytes.
+    /// Copies a 4-byte or 16-byte address.
     init(_ bytes: UnsafeRawPointer, count: Int) {
         withUnsafeMutableBytes(of: &self) { own in
             own.copyMemory(from: UnsafeRawBufferPointer(start: bytes, count: min(count, 16)))
         }
     }
 
-    /// The same with the port of the socket that has told it; that socket's own address where it is empty.
+    /// Returns this address with the socket's port, or the socket's address if this one is empty.
     func place(of socket: SocketAddress) -> ProxyHeader.Place? {
         guard self != LocalAddress() else { return ProxyHeader.Place(socket) }
         let count = socket.protocol == .inet6 ? 16 : 4
@@ -34,10 +34,10 @@ struct LocalAddress: Hashable, BitwiseCopyable {
     }
 }
 
-/// The addresses of client and node, by which a session is found.
+/// The client and local addresses that identify a UDP session.
 struct DatagramPath: Hashable, BitwiseCopyable {
     /// The client's address and port.
     var client: SocketName
-    /// The address that it sent to, and that answers have to come from.
+    /// The address the client sent to, which must be the source of responses.
     var local = LocalAddress()
 }

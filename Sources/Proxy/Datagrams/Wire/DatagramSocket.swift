@@ -4,25 +4,25 @@ import EventLoops
 import Glibc
 import NIOCore
 
-/// Opens and changes datagram sockets by the system calls themselves.
+/// System call wrappers for UDP sockets.
 ///
-/// All loops of a node, and all instances of a host, have a socket of their own on a listener's address (`SO_REUSEPORT`). The
-/// kernel distributes datagrams by a hash of both addresses, so that a client stays with one socket for as long as their number
-/// is the same. If several loops read one socket, a client's datagrams would be scattered over them.
+/// Every event loop of every instance on a host binds a separate socket to a listener's address (`SO_REUSEPORT`). The
+/// kernel hashes both addresses, so a client stays on one socket while the socket count is unchanged. If several loops
+/// read one socket, a client's datagrams would be scattered across them.
 enum DatagramSocket {
     /// The error of a system call.
     struct Failure: Error {
         let errno: CInt
     }
 
-    /// Bytes of datagrams that the kernel keeps while the loop is busy, as far as net.core.rmem_max lets it.
+    /// The requested socket buffer size, which the kernel caps at net.core.rmem_max.
     private static let queueSize: CInt = 4 << 20
 
-    // MARK: Towards clients
+    // MARK: Client side
 
-    /// Finds out whether a listener's address is free, and reserves its port; this socket receives no datagrams.
+    /// Reserves a listener's port with a socket that receives no datagrams.
     ///
-    /// The sockets that take datagrams are opened when the node serves: until then clients belong to other instances.
+    /// The receiving sockets are opened when the node starts serving; until then, other instances keep all clients.
     ///
     /// Throws ``ListeningSocket/Failure``.
     static func reserve(_ endpoint: Endpoint) throws -> ListeningSocket {
@@ -38,7 +38,7 @@ enum DatagramSocket {
             (socket, isAhead) = try self.bind(wanted, isShared: true)
         }
         if isAhead {
-            // It cannot be connected to itself before the host has the address, so its place is taken by one that is not bound.
+            // The socket cannot connect to itself until the host has the address, so use an unbound placeholder.
             close(socket)
             var free = ListeningSocket(descriptor: self.make(wanted), localAddress: wanted, unlinkPath: nil)
             free.isAhead = true
@@ -62,16 +62,16 @@ enum DatagramSocket {
         return socket
     }
 
-    /// Throws ``ListeningSocket/Failure`` when any socket has an address, even one that would share it.
+    /// Throws ``ListeningSocket/Failure`` if any socket is bound to the address, even with `SO_REUSEPORT`.
     static func checkFree(_ address: SocketAddress) throws { close(try self.bind(address, isShared: false).socket) }
 
-    /// Sets a socket up for QUIC, which needs large queues and the ECN field, and finds out itself how long packets may be.
+    /// Configures a socket for QUIC: large buffers, ECN, and path MTU probing by the application.
     static func prepareForQUIC(_ socket: CInt, at address: SocketAddress) {
         let (isIPv6, version4, version6) = (address.protocol == .inet6, CInt(IPPROTO_IP), CInt(IPPROTO_IPV6))
         if address.isUnspecified { self.tellLocalAddress(socket, isIPv6: isIPv6) }
         self.joinDatagrams(socket)
         for option in [SO_RCVBUF, SO_SNDBUF] { self.set(option, to: self.queueSize, on: socket) }
-        // A socket of IPv6 has clients of IPv4, too.
+        // An IPv6 socket also serves IPv4 clients.
         self.set(IP_RECVTOS, to: 1, level: version4, on: socket)
         self.set(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
         guard isIPv6 else { return }
@@ -79,7 +79,9 @@ enum DatagramSocket {
         self.set(IPV6_MTU_DISCOVER, to: IPV6_PMTUDISC_PROBE, level: version6, on: socket)
     }
 
-    /// A socket that only sends to hosts like this one, from an address where that can reach them; nil when descriptors ran out.
+    /// Opens a send-only socket for the address family of `host`, bound to `source` if its family matches.
+    ///
+    /// Returns nil if file descriptors are exhausted.
     static func sender(to host: SocketAddress, from source: SocketAddress) -> CInt? {
         let socket = self.make(host)
         guard socket >= 0 else { return nil }
@@ -105,7 +107,7 @@ enum DatagramSocket {
         return (socket, isAhead)
     }
 
-    /// Lets a socket report which of the node's addresses a datagram was sent to.
+    /// Makes a socket report each datagram's destination address.
     static func tellLocalAddress(_ socket: CInt, isIPv6: Bool) {
         if isIPv6 {
             self.set(IPV6_RECVPKTINFO, to: 1, level: CInt(IPPROTO_IPV6), on: socket)
@@ -114,18 +116,17 @@ enum DatagramSocket {
         }
     }
 
-    /// Lets the kernel join datagrams of one size that arrive together, as those of a long download do.
+    /// Lets the kernel coalesce equal-sized datagrams that arrive together, as in a bulk transfer.
     static func joinDatagrams(_ socket: CInt) {
         self.set(CLINUX_UDP_GRO, to: 1, level: CInt(IPPROTO_UDP), on: socket)
     }
 
-    /// Takes a socket out of those that the kernel distributes datagrams to; it keeps what it has, and can still send.
+    /// Stops the kernel from delivering new datagrams to a socket, which keeps its queue and can still send.
     ///
-    /// The socket is connected to itself, so that no client's datagram matches it: its clients move to the remaining sockets,
-    /// those of this host's other instances. Clients of the other sockets stay where they are until this socket is closed (Linux
-    /// 5.3).
+    /// The socket is connected to itself so that no client matches it. Its clients move to the sockets of the host's
+    /// other instances. Clients of those sockets stay in place until this one is closed (Linux 5.3).
     ///
-    /// Returns false when that fails.
+    /// Returns false on failure.
     static func withdraw(_ socket: CInt) -> Bool {
         guard let address = ListeningSocket.boundAddress(of: socket), let port = address.port else { return false }
         var own = address
@@ -137,9 +138,9 @@ enum DatagramSocket {
         return own.withSockAddr { Glibc.connect(socket, $0, socklen_t($1)) } == 0
     }
 
-    // MARK: Towards backends
+    // MARK: Backend side
 
-    /// A socket for one session's datagrams, at a port that the kernel chooses.
+    /// Opens a connected socket on an ephemeral port for one session.
     static func connect(to address: SocketAddress) throws(Failure) -> CInt {
         let socket = self.make(address)
         guard socket >= 0 else { throw Failure(errno: errno) }
@@ -152,19 +153,19 @@ enum DatagramSocket {
         return socket
     }
 
-    /// Lets a connected socket report every ICMP message about its datagrams.
+    /// Makes a connected socket report all ICMP errors.
     ///
-    /// Otherwise the kernel reports few of them, and none about a host of this network that is switched off. The messages wait in
-    /// a queue of their own, from which ``dropError(of:)`` takes them.
+    /// By default the kernel reports only a few, and none for a powered-off host on the local network.
+    /// ``dropError(of:)`` drains the error queue.
     private static func tellErrors(_ socket: CInt, isIPv6: Bool) {
-        // A socket of IPv6 may be connected to an address of IPv4.
+        // An IPv6 socket may be connected to an IPv4 address.
         self.set(IP_RECVERR, to: 1, level: CInt(IPPROTO_IP), on: socket)
         if isIPv6 { self.set(IPV6_RECVERR, to: 1, level: CInt(IPPROTO_IPV6), on: socket) }
     }
 
-    /// Whether an error says that datagrams do not reach the address that a socket is connected to.
+    /// Whether an errno means that the socket's peer is unreachable.
     ///
-    /// These are all that ICMP messages lead to, but for EMSGSIZE: that is about the size of one datagram.
+    /// This covers all ICMP-derived errors except EMSGSIZE, which concerns a single datagram.
     static func isOutOfReach(_ code: CInt) -> Bool {
         switch code {
         case ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ENONET, ENOPROTOOPT, EOPNOTSUPP, EPROTO, EACCES: true
@@ -172,7 +173,7 @@ enum DatagramSocket {
         }
     }
 
-    /// Drops the oldest message of a socket's error queue: the event loop is woken for the socket as long as there is one.
+    /// Discards the oldest entry in the error queue, which wakes the event loop until it is empty.
     static func dropError(of socket: CInt) {
         var byte: UInt8 = 0
         _ = recv(socket, &byte, 1, CInt(MSG_ERRQUEUE) | CInt(MSG_DONTWAIT))
@@ -190,6 +191,6 @@ enum DatagramSocket {
 }
 
 extension SocketAddress {
-    /// Whether it stands for all addresses of the host.
+    /// Whether this is the wildcard address.
     var isUnspecified: Bool { self.ipAddress == "0.0.0.0" || self.ipAddress == "::" }
 }

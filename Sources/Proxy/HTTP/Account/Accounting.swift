@@ -6,7 +6,7 @@ import NIOCore
 import Routing
 import Tracing
 
-/// The phase "account": counts exchanges in metrics, and writes them to the access log.
+/// The "account" phase: records exchanges in metrics and the access log.
 enum Accounting {
     static func beginLine(of exchange: Exchange, in log: LoopAccessLog) -> ByteBuffer {
         let connection = exchange.connection
@@ -20,7 +20,7 @@ enum Accounting {
         return line
     }
 
-    /// The same with the values from the request's head, while its bytes are there.
+    /// Starts an access log line with values from the request head, while its bytes are still available.
     static func beginLine(of exchange: Exchange, _ raw: UnsafeRawBufferPointer, in log: LoopAccessLog) -> ByteBuffer {
         var line = self.beginLine(of: exchange, in: log)
         let version = exchange.connection.stream?.peer.version
@@ -31,7 +31,7 @@ enum Accounting {
         return line
     }
 
-    /// Writes anew what a line may have of the client's proven identity, which was not known when the line began.
+    /// Rewrites the log fields that depend on the authenticated identity, which was unknown when the line began.
     static func describeAgain(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         guard let log = exchange.extras?.accessLog ?? exchange.worker.accessLog, var line = exchange.logLine.take()
         else { return }
@@ -39,15 +39,13 @@ enum Accounting {
         exchange.logLine = line
     }
 
-    /// The user's name, or the subject of the client's certificate; empty for a client that has proven neither.
+    /// Returns the user name, or else the client certificate's subject, or an empty string.
     private static func user(of exchange: Exchange) -> String {
         if !exchange.identity.user.isEmpty { return exchange.identity.user }
         return exchange.connection.clientTLS?.subject ?? ""
     }
 
-    /// Writes the rest of an exchange's line, which is over.
-    ///
-    /// `extras`: What the exchange had. `trace`: The trace that it belongs to.
+    /// Completes and writes the access log line of a finished exchange.
     static func end(
         _ line: consuming ByteBuffer,
         of exchange: Exchange,
@@ -77,7 +75,7 @@ enum Accounting {
         worker.buffers.giveBack(line)
     }
 
-    /// Counts an exchange against its client, where a rule of `ban` says so.
+    /// Counts the exchange against its client in each matching `ban` rule.
     static func judgeSuspects(of exchange: Exchange, _ extras: ExchangeExtras) {
         guard !extras.suspects.isEmpty else { return }
         let outcome = Suspect.Outcome(
@@ -94,7 +92,7 @@ enum Accounting {
             if let reason { listener.metrics.reasons[Int(reason.rawValue)] &+= 1 }
             return
         }
-        // An exchange that began before a reload counts in the pool that has replaced its own, since that is the one in reports.
+        // After a reload, count in the replacement pool, since only that one is reported.
         let pool = own.latest
         if let reason { pool.metrics.reasons.add(Int(reason.rawValue)) }
         if let fault { pool.metrics.faults[fault.rule, default: 0] &+= 1 }

@@ -3,23 +3,23 @@ import Certificates
 import HTTPWire
 import Routing
 
-/// The phase "admit": finds out whether a request came the right way, and whether a limit refuses it.
+/// The "admit" phase: applies rate limits, concurrency limits and bans, and detects misdirected requests.
 enum Admission {
-    /// What the limits have decided about a request.
+    /// The result of checking a request against limits.
     struct Verdict {
-        /// Nil for a request that is let in.
+        /// Nil if the request is admitted.
         var refusal: Refusal?
-        /// Limits that cannot tell yet for whom they count the request, since that depends on what its client has yet to prove.
+        /// Limits whose key depends on the authenticated identity, to be checked after authentication.
         var postponed: [RequestLimit] = []
-        /// Slots that the request has until its end, also when it is refused.
+        /// The slots that the request holds until it ends, even if it is rejected.
         var slots = RequestSlots()
-        /// Whom the request may count against, by each rule of `ban`.
+        /// The client as identified by each `ban` rule.
         var suspects: [Suspect] = []
     }
 
-    /// Asks the limits that every request of a listener has to pass.
+    /// Checks the listener-wide limits.
     ///
-    /// The parameters are those of ``ask(_:about:awaiting:isFront:now:)``.
+    /// The parameters are the same as for the overload that takes a list of limits.
     static func ask(
         _ gate: RequestGate,
         about request: RequestView,
@@ -34,15 +34,10 @@ enum Admission {
         return verdict
     }
 
-    /// Asks limits on clients one after another, until one refuses the request.
+    /// Checks per-client limits in order until one rejects the request.
     ///
-    /// - Parameters:
-    ///   - limits: The limits.
-    ///   - request: The request.
-    ///   - names: Fields that a proof may bring yet; limits whose key needs one of them are postponed.
-    ///   - isFront: Whether what stands before the node speaks for itself, as with its health checks: that is no client.
-    ///   - now: The time.
-    /// - Returns: What they have decided.
+    /// Limits whose key needs one of the identity headers in `names` are deferred. `isLocalCommand` marks a downstream
+    /// load balancer's own request, such as a health check, which is exempt from client limits and bans.
     static func ask(
         _ limits: [RequestLimit],
         about request: RequestView,
@@ -59,7 +54,7 @@ enum Admission {
             switch limit {
             case .rate(let limiter):
                 guard let wait = limiter.wait(for: request, now: now) else { continue }
-                // Rounded up to whole seconds, since a client that comes a moment early is refused again.
+                // Round up to whole seconds, since a client that retries early is rejected again.
                 verdict.refusal = Refusal(.rateLimited, retryAfter: Int(clamping: wait / 1_000_000_000 + 1))
             case .clients(let limiter):
                 guard !isFront else { continue }
@@ -76,24 +71,24 @@ enum Admission {
         return verdict
     }
 
-    /// Whether the host of a request on a stream is one that another certificate of the listener is for.
+    /// Whether a stream's request is for a host served by another of the listener's certificates.
     ///
-    /// Browsers send requests for several hosts over one connection, as far as its certificate seems to allow. Answered 421, they
-    /// send them again over a connection of their own (RFC 9110 section 15.5.20).
+    /// Browsers coalesce connections for all hosts that a certificate covers. After a 421 they retry on a separate
+    /// connection (RFC 9110 section 15.5.20).
     ///
-    /// Requests of a trusted proxy are never refused: it sends those for all hosts over the connections that it has.
-    ///
-    /// `stream`: The request's; nil where it came by HTTP/1.1.
+    /// Trusted proxies are exempt, since they share connections between all hosts. `stream` is nil for HTTP/1.1.
     static func isMisdirected(_ host: UnsafeRawBufferPointer, on stream: DownstreamStream?) -> Bool {
         guard let peer = stream?.peer, peer.client.trust.isEmpty else { return false }
         return peer.tls?.shown?.isElsewhere(host) == true
     }
 }
 
-/// Why no backend gets a request.
+/// The reason a request is rejected instead of forwarded.
 struct Refusal {
     let reason: AnswerReason
-    /// Seconds after which the client may try again; nil for what the reason says.
+    /// The `Retry-After` value in seconds.
+    ///
+    /// Nil uses the reason's default.
     let retryAfter: Int?
 
     init(_ reason: AnswerReason, retryAfter: Int? = nil) {
@@ -103,7 +98,7 @@ struct Refusal {
 }
 
 extension ClientConnection {
-    /// Finds the client of the request whose head was just parsed, where a trusted proxy may name it.
+    /// Takes the client from the forwarding headers of the just-parsed request, if the peer is a trusted proxy.
     func identifyClient(_ raw: UnsafeRawBufferPointer, from origin: ClientOrigin) {
         guard !origin.peer.trust.isEmpty else { return }
         let before = self.client.address
@@ -116,7 +111,7 @@ extension ClientConnection {
         if self.client.address != before { self.clientAddress = self.client.text }
     }
 
-    /// What came is no valid request, so only the connection tells who has sent it.
+    /// Resets the client to the connection's peer, for input that is not a valid request.
     func forgetClient() {
         guard let origin = self.origin else { return }
         self.client = origin.peer
@@ -125,7 +120,7 @@ extension ClientConnection {
 }
 
 extension Exchange {
-    /// Asks the limits that every request of the listener has to pass.
+    /// Checks the listener-wide limits.
     func ask(_ gate: RequestGate, _ raw: UnsafeRawBufferPointer, now: UInt64) -> Admission.Verdict {
         let (connection, listener) = (self.connection, self.connection.listener)
         // A limit's key may be looked up in a map.
@@ -141,7 +136,7 @@ extension Exchange {
         return verdict
     }
 
-    /// Lets the listener's rules count a request that is refused before they have seen its head.
+    /// Lets the listener's `ban` rules count, by client address, a request rejected before they saw its head.
     func suspectByAddress() {
         for case .ban(let rule) in self.connection.listener.settings.gate?.limits ?? [] {
             if let suspect = rule.suspect(at: self.connection.client.address) {
@@ -150,18 +145,18 @@ extension Exchange {
         }
     }
 
-    /// Keeps what a verdict has for the exchange's end.
+    /// Stores the verdict's slots and ban candidates until the exchange ends.
     private func keep(_ verdict: Admission.Verdict) {
         if !verdict.slots.isEmpty { self.useExtras().slots.add(verdict.slots) }
         if !verdict.suspects.isEmpty { self.useExtras().suspects += verdict.suspects }
     }
 
-    /// Asks limits that were postponed; nil when they let the request in.
+    /// Checks deferred limits, and returns nil if they admit the request.
     func refusal(by limits: [RequestLimit], _ raw: UnsafeRawBufferPointer) -> Refusal? {
         limits.isEmpty ? nil : self.ask(limits, raw).refusal
     }
 
-    /// Asks further limits, mostly none; `names`: Fields that a proof may bring yet.
+    /// Checks additional limits, deferring those that need one of the identity headers in `names`.
     func ask(
         _ limits: [RequestLimit],
         _ raw: UnsafeRawBufferPointer,

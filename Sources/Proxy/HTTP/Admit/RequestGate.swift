@@ -2,10 +2,10 @@ import ApusConfiguration
 import Backends
 import Routing
 
-/// The limits that every request of a listener has to pass.
+/// The limits that apply to every request on a listener.
 final class RequestGate: Sendable {
     let limits: [RequestLimit]
-    /// The limits on requests under way: the listener's, and the node's.
+    /// The listener's and the node's limits on concurrent requests.
     let slots: [Slots]
 
     /// Nil when there is no limit.
@@ -16,7 +16,7 @@ final class RequestGate: Sendable {
     }
 }
 
-/// A listener's limits on connections and requests at a time, over all event loops and sockets, and across reloads.
+/// A listener's limits on concurrent connections and requests, shared across event loops, sockets and reloads.
 final class ListenerSlots: Sendable {
     let connections: ConnectionSlots
     let requests: Slots

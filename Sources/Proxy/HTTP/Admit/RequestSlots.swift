@@ -1,11 +1,15 @@
 import Backends
 import Routing
 
-/// The slots that a request has in limits until its end: the phase "admit" acquires them, and a retry may need one more.
+/// The concurrency limit slots that a request holds until it ends.
+///
+/// They are acquired in the "admit" phase; a retry may add one.
 struct RequestSlots {
     private var limits: [Slots] = []
     private var client: CountedConnection?
-    /// Where several limits count a client; the first is kept without an array.
+    /// Slots in further per-client limits.
+    ///
+    /// The first is stored inline to avoid an allocation.
     private var moreClients: [CountedConnection] = []
 
     var isEmpty: Bool { self.limits.isEmpty && self.client == nil }
@@ -17,19 +21,19 @@ struct RequestSlots {
         return true
     }
 
-    /// The request counts for its client.
+    /// Adds a slot in a per-client limit.
     mutating func add(_ connection: CountedConnection) {
         if self.client == nil { self.client = connection } else { self.moreClients.append(connection) }
     }
 
-    /// Adds those that another limit has given.
+    /// Merges in other slots.
     mutating func add(_ others: RequestSlots) {
         if self.limits.isEmpty { self.limits = others.limits } else { self.limits += others.limits }
         if let client = others.client { self.add(client) }
         for client in others.moreClients { self.add(client) }
     }
 
-    /// Whether one of them is in this limit.
+    /// Whether the request holds a slot in this limit.
     func include(_ slots: Slots) -> Bool { self.limits.contains { $0 === slots } }
 
     /// Releases the slot in a limit, if there is one.

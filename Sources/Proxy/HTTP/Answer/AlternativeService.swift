@@ -1,12 +1,12 @@
 import HTTPWire
 import NIOCore
 
-/// The field `Alt-Svc`, which tells clients that a listener speaks HTTP/3 (RFC 7838).
+/// The `Alt-Svc` header, which advertises HTTP/3 to clients (RFC 7838).
 enum AlternativeService {
-    /// The port to name in the answer to the request that was just parsed; 0 where the client is not told.
+    /// Returns the port to advertise for the just-parsed request, or 0 for no header.
     ///
-    /// It is the one that the client asked for, since a front or a container's engine may pass that on to another one. A trusted
-    /// proxy is not told: its own clients would take the field for its own.
+    /// This is the port the client requested, since a load balancer or container runtime may map it to another. Trusted
+    /// proxies get no header, because their clients would apply it to the proxy.
     static func port(for exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> UInt16 {
         guard exchange.connection.origin == nil else { return 0 }
         let head = exchange.parser.request
@@ -15,7 +15,7 @@ enum AlternativeService {
         return UInt16(String(decoding: digits.reversed(), as: UTF8.self)) ?? 443
     }
 
-    /// Adds the field to a head that ends where the buffer does.
+    /// Appends the header to the head at the end of the buffer.
     static func add(port: UInt16, to head: inout ByteBuffer) {
         // The line is inserted before the empty line at the head's end.
         head.moveWriterIndex(to: head.writerIndex - 2)
@@ -24,7 +24,7 @@ enum AlternativeService {
         head.writeStaticString("\"; ma=86400\r\n\r\n")
     }
 
-    /// A whole answer with the field.
+    /// Returns a copy of a complete response with the header added.
     static func adding(port: UInt16, to answer: ByteBuffer) -> ByteBuffer {
         guard port != 0, let end = answer.readableBytesView.firstRange(of: "\r\n\r\n".utf8)?.upperBound else {
             return answer

@@ -2,27 +2,27 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Writes the node's own answers: status, `Proxy-Status` (RFC 9209), a line of text.
+/// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
 struct AnswerBook: Sendable {
-    /// The node's name as an item of `Proxy-Status`: a token where it is one, else a string.
+    /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
     private let nodeItem: String
 
     init(nodeName: String) {
         self.nodeItem = Self.structuredItem(nodeName)
     }
 
-    /// The bytes of an answer.
+    /// Serializes an error response.
     ///
     /// - Parameters:
-    ///   - reason: Must have a status.
-    ///   - connection: The value of the answer's Connection field, if it has one.
-    ///   - hasBody: False for the answer to a HEAD request, which has the same fields and no body.
-    ///   - date: The value of `Date`.
-    ///   - strictTransport: The value of `Strict-Transport-Security`; nil for none.
-    ///   - isCall: Whether the request was a call of gRPC, whose failures have statuses of their own.
-    ///   - retryAfter: The value of `Retry-After`, in seconds; nil for none.
-    ///   - text: The body; nil for a line with the status alone.
-    /// - Returns: The whole answer.
+    ///   - reason: The cause, which must have a status.
+    ///   - connection: The `Connection` header, if any.
+    ///   - hasBody: False for a HEAD request.
+    ///   - date: The `Date` value.
+    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    ///   - isGRPC: Whether to report the error as a gRPC status.
+    ///   - retryAfter: The `Retry-After` value in seconds, if any.
+    ///   - text: The body. Nil uses the status and its reason phrase.
+    /// - Returns: The complete response.
     func answer(
         _ reason: AnswerReason,
         connection: DownstreamConnection,
@@ -55,17 +55,17 @@ struct AnswerBook: Sendable {
         return bytes
     }
 
-    /// The bytes of an answer that replaces a backend's error answer.
+    /// Serializes a response that replaces a backend's error response.
     ///
     /// - Parameters:
-    ///   - status: The status of the backend's answer.
-    ///   - lines: The fields of the backend's answer that the client gets.
+    ///   - status: The backend's status.
+    ///   - lines: The backend's header lines to keep.
     ///   - text: The body.
-    ///   - connection: The value of the answer's Connection field, if it has one.
-    ///   - hasBody: False for the answer to a HEAD request.
-    ///   - date: The value of `Date`.
-    ///   - strictTransport: The value of `Strict-Transport-Security`; nil for none.
-    /// - Returns: The whole answer.
+    ///   - connection: The `Connection` header, if any.
+    ///   - hasBody: False for a HEAD request.
+    ///   - date: The `Date` value.
+    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    /// - Returns: The complete response.
     func answer(
         status: Int,
         lines: [UInt8],
@@ -86,7 +86,7 @@ struct AnswerBook: Sendable {
         return bytes
     }
 
-    /// Writes the last fields, and the empty line behind them.
+    /// Writes the last headers and the empty line.
     private func end(_ bytes: inout ByteBuffer, _ connection: DownstreamConnection, _ strictTransport: [UInt8]?) {
         if let strictTransport {
             bytes.writeStaticString("Strict-Transport-Security: ")
@@ -100,7 +100,7 @@ struct AnswerBook: Sendable {
         }
     }
 
-    /// A name as a token of RFC 9651 section 3.3.4, or as a string where it is none.
+    /// Formats a name as a token (RFC 9651 section 3.3.4) if possible, otherwise as a string.
     static func structuredItem(_ name: String) -> String {
         let isToken =
             name.utf8.first.map { UInt8(ascii: "a")...UInt8(ascii: "z") ~= $0 | 0x20 } ?? false

@@ -2,22 +2,22 @@ import ApusConfiguration
 import HTTPWire
 import Routing
 
-/// What is kept of a request's head for an answer of the node's own, since the head may be gone by then.
+/// Request data saved for rendering an error page after the request head has been released.
 struct AnswerNotes {
     let accept: [UInt8]
-    /// Values of the request that are named in the error pages of its listener or route.
+    /// The request values that the error page templates refer to.
     let values: [NotedValue]
 }
 
 extension Exchange {
-    /// Keeps what is needed of a request that no backend gets, or whose answer has rules.
+    /// Saves the request data that compression and error pages will need.
     func keepNotes(_ raw: UnsafeRawBufferPointer, for destination: Destination) {
         let rules = self.answerRules
         if let compression = rules?.compression {
             self.coding = self.wantedCoding(raw, among: compression.codings)
         }
-        // Where a backend is to answer, the head that it gets still has the Accept field. An answer of the route's own needs no
-        // error text, unless it has no body.
+        // A forwarded head still has its Accept header. A route's direct response needs an error page only if it has no
+        // body.
         let isNeeded =
             switch destination {
             case .pool: rules?.pages?.values.isEmpty == false
@@ -31,7 +31,7 @@ extension Exchange {
             var requestID = self.extras?.written?.requestID ?? ""
             if requestID.isEmpty, pages.values.contains(.requestID) {
                 requestID = RequestID.make(for: self.view(raw))
-                // The access log has it too.
+                // Use the same ID in the access log.
                 let extras = self.useExtras()
                 extras.written = extras.written ?? RouteTemplates.Written()
                 extras.written?.requestID = requestID
@@ -47,15 +47,15 @@ extension Exchange {
         }
     }
 
-    /// The coding that a client wants; nil where its answer is not to be compressed.
+    /// Returns the client's preferred content coding, or nil for no compression.
     private func wantedCoding(_ raw: UnsafeRawBufferPointer, among codings: [ContentCoding]) -> ContentCoding? {
-        // HTTP/1.0 knows no chunks, so only the connection's end would tell the client where a compressed answer ends.
+        // HTTP/1.0 has no chunked encoding, so a compressed response would have to be close-delimited.
         guard !self.isHTTP10 else { return nil }
         let accept = self.parser.list(of: "accept-encoding", in: raw)
         return accept.withUnsafeBytes { ContentCoding.preferred(by: $0, among: codings) }
     }
 
-    /// The answer rules of the exchange's route, or else of its listener; nil when there are none.
+    /// The route's response rules, or the listener's if there is no route.
     var answerRules: AnswerRules? {
         if let route = self.route { return route.answers }
         return self.connection.listener.settings.answers

@@ -4,53 +4,55 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The phase "answer": heads of backends are parsed and rewritten, bodies are passed on.
+/// The "response" phase: parses and rewrites backend response heads, and forwards bodies.
 enum AnswerReader {
-    /// Limits on the head of an answer; more is answered 502.
+    /// Response head limits.
+    ///
+    /// Exceeding them causes a 502.
     static var limits: HeadLimits { .ofAnswers }
-    /// A piece of a body up to this many bytes is copied behind the head, which is cheaper than a write of its own.
+    /// Body chunks up to this size are copied after the head, which is cheaper than a separate write.
     private static let copiedPieceMax = 2_048
 
-    /// What a backend's bytes have brought.
+    /// The result of processing backend bytes.
     enum Outcome: ~Copyable {
         case goesOn
-        /// The answer is complete, and all of it was sent.
+        /// The whole response has been forwarded.
         case complete
-        /// Its status is a reason to ask another backend, where the request has this slot.
+        /// The status triggers a retry on the leased backend.
         case unwanted(Lease)
-        /// The client gets the node's own text in its place, with these lines of its head.
+        /// An error page replaces the response, keeping these header lines.
         case replaced(lines: [UInt8])
-        /// The client cannot use it, which is not the backend's fault.
+        /// The response is valid, but the client cannot use it.
         case unfit(AnswerReason)
-        /// It breaks a rule, and there is no sensible way to understand it.
+        /// The response is malformed beyond repair.
         case invalid(AnswerFault)
     }
 
     private enum ParsedHead {
         case incomplete
-        /// `clean`: The head in the only way that makes sense, where it breaks rules as it came.
+        /// `normalized` is the repaired head if the original needed lenient parsing.
         case complete(length: Int, clean: [UInt8]?)
         case invalid(AnswerFault)
     }
 
     private enum UsedHead {
-        /// It was written, and is an interim one or the answer's own.
+        /// An interim or final head was written.
         case written
         case replaced(lines: [UInt8])
         case unfit(AnswerReason)
         case invalid(AnswerFault)
     }
 
-    /// Uses a backend's bytes as far as possible.
+    /// Processes as many of the backend's bytes as possible.
     static func read(_ exchange: Exchange, _ bytes: inout ByteBuffer, pool: LoopPool, now: UInt64) -> Outcome {
         if var tail = exchange.attempt?.tail.take() {
-            // Without this the buffer would grow with the whole answer.
+            // Otherwise the buffer would grow to the size of the whole response.
             tail.discardReadBytes()
             tail.writeBuffer(&bytes)
             bytes = tail
         }
         let worker = exchange.worker
-        // The answer's head and small pieces of its body are sent with one write.
+        // The head and small body chunks are sent in one write.
         var output = worker.answerBuffers.take()
         defer { worker.answerBuffers.giveBack(output) }
         let isHeadSent = exchange.machine.response != .pending
@@ -68,7 +70,9 @@ enum AnswerReader {
 
     // MARK: Heads
 
-    /// Reads heads up to the final one, as far as they are there; returns why the client does not get them, if it does not.
+    /// Reads the available heads up to the final one.
+    ///
+    /// Returns an outcome only if the response is not forwarded.
     private static func readHeads(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
@@ -124,7 +128,7 @@ enum AnswerReader {
         }
     }
 
-    /// Writes the head that was parsed from `raw` as the client gets it.
+    /// Rewrites the head parsed from `raw` for the client.
     private static func useHead(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -193,7 +197,7 @@ enum AnswerReader {
         return .written
     }
 
-    /// The client gets this answer: no other attempt follows.
+    /// Commits to this response, after which there are no more retries.
     private static func beginAnswer(
         _ exchange: Exchange,
         _ head: ResponseHead,
@@ -209,7 +213,7 @@ enum AnswerReader {
         if let extras = exchange.extras { Retrying.release(extras, pool: pool) }
     }
 
-    /// Decides which trailers of a chunked answer are forwarded.
+    /// Decides which trailers of a chunked response are forwarded.
     private static func expectTrailers(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         var rules = TrailerRules()
         rules.limits = self.limits
@@ -221,9 +225,9 @@ enum AnswerReader {
 
     // MARK: Bodies
 
-    /// Forwards the body as far as it has arrived; returns what is wrong with its framing, if anything is.
+    /// Forwards the available body bytes, and returns the framing error, if any.
     ///
-    /// `isHeadSent`: Whether the head has left `output` already, so that it cannot be taken back.
+    /// `isHeadSent` is true once the head has left `output` and cannot be retracted.
     private static func readBody(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
@@ -256,7 +260,7 @@ enum AnswerReader {
         compressed?.work(into: &output)
         guard case .failed = result else { return nil }
         if !isHeadSent {
-            // The head, and what came of the body before the fault, are still in `output` and are not sent.
+            // The head and the body before the error are still in `output`, and are discarded.
             exchange.machine.responseRetracted()
             exchange.record.status = 0
         } else if output.readableBytes > 0 {
@@ -267,6 +271,6 @@ enum AnswerReader {
 }
 
 extension AnswerFault {
-    fileprivate static let unaskedProtocol = Self("a change to a protocol that was not asked for")
-    fileprivate static let tooManyInterims = Self("more than \(ExchangeStateMachine.interimMax) interim answers")
+    fileprivate static let unaskedProtocol = Self("upgrade to a protocol that was not requested")
+    fileprivate static let tooManyInterims = Self("more than \(ExchangeStateMachine.interimMax) interim responses")
 }

@@ -2,11 +2,11 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The heads of backends' answers as clients get them.
+/// Writes backend response heads for the client.
 enum AnswerWriter {
-    /// Writes the head of the final answer that was just parsed.
+    /// Writes the final response head that was just parsed.
     ///
-    /// `close`: Whether the connection ends with it. `rules`: The answer rules of the route or the listener.
+    /// `close` is true if the connection closes after this response.
     static func write(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -30,7 +30,7 @@ enum AnswerWriter {
         if let rules { Compressing.begin(exchange, rules, &output, from: start) }
     }
 
-    /// Writes the head with which the backend changes to a protocol of this name.
+    /// Writes the 101 response that switches to the named protocol.
     static func writeChange(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -44,7 +44,7 @@ enum AnswerWriter {
         exchange.session?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
     }
 
-    /// Writes an interim head; a route's changes are for the answer itself.
+    /// Writes an interim (1xx) head, to which the route's header changes do not apply.
     static func writeInterim(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, to output: inout ByteBuffer) {
         let parser = exchange.parser
         output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.responseRewriteBound(changes: nil)) {
@@ -52,13 +52,12 @@ enum AnswerWriter {
         }
     }
 
-    /// What the route, or where there is none the listener, changes in the answer; nil for nothing.
+    /// Returns the route's response header changes, or the listener's if there is no route.
     static func changes(for exchange: Exchange) -> HeadChanges? {
         exchange.extras?.written?.responseChanges ?? exchange.route?.responseChanges
     }
 
-    /// The value of `Strict-Transport-Security` for the answer that comes; nil for none, or where the route's changes are
-    /// about it.
+    /// Returns the `Strict-Transport-Security` value to add, or nil if there is none or the route modifies that header.
     static func strictTransport(for exchange: Exchange) -> [UInt8]? {
         let connection = exchange.connection
         guard connection.isSecure, exchange.route?.responseChanges?.concernStrictTransport != true else { return nil }
@@ -80,7 +79,6 @@ enum AnswerWriter {
             }
             return
         }
-        // Tells browsers to come by TLS only.
         strictTransport.withUnsafeBytes { strictTransport in
             let bound = parser.responseRewriteBound(changes: changes, strictTransport: strictTransport)
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: bound) {
@@ -96,7 +94,7 @@ enum AnswerWriter {
         }
     }
 
-    /// Adds Date to an answer that has none (RFC 9110 section 6.6.1).
+    /// Adds `Date` to a response that lacks it (RFC 9110 section 6.6.1).
     private static func addDate(of exchange: Exchange, to head: inout ByteBuffer) {
         guard self.changes(for: exchange)?.concernsDate != true else { return }
         // The line is inserted before the empty line at the head's end.

@@ -3,13 +3,13 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Answers whose heads are changed by `response_rules`, whether they are backends' or the node's.
+/// Applies `response_rules` to the heads of backend and local responses.
 enum ChangedAnswer {
-    /// The head that was just parsed as the rules want it; nil where none matches.
+    /// Returns the just-parsed head with the rules applied, or nil if none matches.
     ///
-    /// When a head is returned, the parser has parsed that one.
+    /// If a head is returned, the parser's state describes that head.
     static func head(of exchange: Exchange, _ rules: AnswerRules?, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
-        // Clients of gRPC know statuses of their own.
+        // gRPC has its own status codes.
         guard let changes = rules?.changes, exchange.connection.stream?.isCall != true else { return nil }
         let (parser, budget) = (exchange.parser, exchange.worker.scanBudget)
         budget.renew()

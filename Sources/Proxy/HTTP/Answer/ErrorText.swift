@@ -2,11 +2,11 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The body of an error answer, in the format that its client wants.
+/// The body of an error response, in the client's preferred format.
 struct ErrorText {
     let contentType: String
     let body: [UInt8]
-    /// Whether clients may get different texts, by their Accept field.
+    /// Whether the body depends on the `Accept` header.
     private var isChosen = true
 
     init(contentType: String, body: [UInt8]) {
@@ -14,26 +14,21 @@ struct ErrorText {
         self.body = body
     }
 
-    /// The line of plain text for clients that accept anything.
+    /// Creates the default one-line plain text body.
     init(_ status: Int, _ phrase: StaticString) {
         self.init(contentType: "text/plain", body: Array("\(status) \(phrase)\n".utf8))
         self.isChosen = false
     }
 
-    /// Writes the text's Content-Type, and Vary where it depends on the client.
+    /// Writes `Content-Type`, and `Vary` if the body was negotiated.
     func writeType(to head: inout ByteBuffer) {
         head.writeString("Content-Type: \(self.contentType)\r\n")
         if self.isChosen { head.writeStaticString("Vary: Accept\r\n") }
     }
 
-    /// The text for a client; nil for the line of plain text that clients get which accept anything.
+    /// Renders the error page for a client, or returns nil if the default plain text line applies.
     ///
-    /// - Parameters:
-    ///   - exchange: The exchange that is answered.
-    ///   - status: The answer's.
-    ///   - phrase: The status's reason phrase.
-    ///   - reason: Why the node answers; nil where the status is a backend's or a route's.
-    ///   - isOwn: Whether only operators' pages count.
+    /// `reason` is nil if the status comes from a backend or a route. `customOnly` excludes the built-in pages.
     init?(for exchange: Exchange, status: Int, phrase: StaticString, reason: AnswerReason? = nil, isOwn: Bool = false) {
         let own = exchange.answerRules?.pages?.texts(for: status) ?? []
         let usual = isOwn ? [] : AnswerFormat.allCases.filter { format in !own.contains { $0.format == format } }
@@ -42,7 +37,7 @@ struct ErrorText {
         let format = accept.withUnsafeBytes {
             AnswerFormat.preferred(by: $0, among: own.map(\.format) + usual)
         }
-        // A client that accepts none of the formats gets the operator's text, or the usual one.
+        // If no format is acceptable, use the first custom page or else the default.
         guard let format = format ?? own.first?.format else { return nil }
         let facts = ErrorFacts(
             status: status,
@@ -61,17 +56,17 @@ struct ErrorText {
         }
     }
 
-    /// The Accept field in the request's head as a backend got it; empty where that is gone.
+    /// Returns the `Accept` value of the forwarded request head, or nothing if the head was released.
     private static func accept(of exchange: Exchange) -> [UInt8] {
         exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "accept", in: $0) } ?? []
     }
 }
 
 extension RouteAnswer {
-    /// The last line in the head of an answer without a body.
+    /// The last header line of a response without a body.
     private static let noLength = Array("Content-Length: 0\r\n".utf8)
 
-    /// Adds a text to an answer without a body.
+    /// Adds a body to a response that has none.
     mutating func say(_ text: ErrorText) {
         self.head.removeLast(Self.noLength.count)
         var fields = ByteBuffer()

@@ -2,14 +2,14 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Backends' error answers that are replaced by the node's own text.
+/// Replaces backend error responses with error pages.
 enum InterceptedAnswer {
-    /// Fields that belong to the meaning of the status (RFC 9110 sections 10.2.3, 11.6.1 and 15.5.6).
+    /// Headers that are part of the status's meaning (RFC 9110 sections 10.2.3, 11.6.1 and 15.5.6).
     private static let kept: [StaticString] = ["retry-after", "www-authenticate", "allow"]
 
-    /// The lines of the backend's head that the client gets; nil for an answer that stays as it is.
+    /// Returns the backend header lines to preserve, or nil if the response is not intercepted.
     static func lines(of exchange: Exchange, _ rules: AnswerRules, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
-        // Clients of gRPC read no texts.
+        // gRPC clients have no use for error pages.
         guard rules.intercepts(exchange.parser.response.status), exchange.connection.stream?.isCall != true else {
             return nil
         }
@@ -17,7 +17,7 @@ enum InterceptedAnswer {
         return FieldLines(raw).filter { line in self.kept.contains { line.isNamed($0) } }.flatMap { raw[$0.range] }
     }
 
-    /// Whether a backend's answer has a body that no person is meant to read, such as JSON.
+    /// Whether the body is meant for programs rather than people, as JSON is.
     private static func isForPrograms(_ head: ResponseHead, _ raw: UnsafeRawBufferPointer) -> Bool {
         if case .length(0) = head.framing { return false }
         guard let type = FieldLines.list(of: "content-type", in: raw), !type.isEmpty else { return false }
@@ -28,14 +28,14 @@ enum InterceptedAnswer {
 }
 
 extension Exchange {
-    /// Answers with the status of the backend's answer whose head was just parsed, and ends the exchange.
+    /// Responds with an error page for the just-parsed backend status, and ends the exchange.
     ///
-    /// `lines`: Those of its head that the client gets. `rest`: What has arrived of its body.
+    /// `lines` are the backend headers to preserve. `rest` is the part of the backend's body received so far.
     func replaceAnswer(keeping lines: [UInt8], rest: ByteBuffer, pool: LoopPool, now: UInt64) {
         let head = self.parser.response
         self.record.answered = now
         if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self) }
-        // A connection on which a request is still under way can serve no other.
+        // A connection with a partly sent request cannot be reused.
         if self.machine.request == .complete, let attempt = self.attempt.take() {
             attempt.leave(head, rest: rest, now: now)
             self.machine.detached()

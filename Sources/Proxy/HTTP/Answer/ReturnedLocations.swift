@@ -4,14 +4,13 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// URLs in backends' answers, such as redirects, where the request's host or path was rewritten.
+/// Reverses a request's host and path rewrites in response URLs, such as a redirect's `Location`.
 enum ReturnedLocations {
-    /// What is corrected without any settings.
     static let usual = BackwardRewrite(.hosts)
 
-    /// The head that was just parsed, with its URLs as the client knows them; nil where nothing has to change.
+    /// Returns the just-parsed head with client-facing URLs, or nil if nothing changes.
     ///
-    /// When a head is returned, the parser has parsed that one.
+    /// If a head is returned, the parser's state describes that head.
     static func head(
         of exchange: Exchange,
         _ backward: BackwardRewrite,
@@ -19,7 +18,7 @@ enum ReturnedLocations {
         pool: LoopPool
     ) -> [UInt8]? {
         let parser = exchange.parser
-        // Most answers have no such field.
+        // Fast path: most responses have none of these headers.
         guard parser.response.status >= 200,
             BackwardRewrite.fields.contains(where: { parser.hasField(named: $0, in: raw) })
         else { return nil }
@@ -46,7 +45,7 @@ enum ReturnedLocations {
 }
 
 extension Endpoint {
-    /// Nil for a socket without.
+    /// Nil for a Unix socket.
     fileprivate var port: Int? {
         switch self {
         case .ip(_, let port), .host(_, let port): port

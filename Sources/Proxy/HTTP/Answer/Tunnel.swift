@@ -4,42 +4,43 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Requests to change to another protocol, such as WebSocket, and the tunnel that the two connections then form.
+/// Protocol upgrades, such as WebSocket, and the resulting tunnels.
 ///
-/// A tunnel's bytes are forwarded like bodies that have no end, with the same back-pressure. Either side may finish sending and
-/// still receive; the tunnel ends when either connection does.
+/// Tunnel bytes are forwarded like unbounded bodies, with the same back-pressure. Either side may half-close; the
+/// tunnel ends when either connection closes.
 enum Tunnel {
     // MARK: The request
 
-    /// Whether the client takes any 2xx status for the change of protocol, as clients of HTTP/2 do: then it gets no other
-    /// success.
+    /// Whether the request is an extended CONNECT, where any 2xx means that the tunnel is open.
     static func isNeeded(by exchange: Exchange) -> Bool { exchange.connection.stream?.asksForProtocol == true }
 
-    /// The protocol that the backend is to be asked for, as the client wrote it; called only when the request's head wants one.
+    /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
     static func wantedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let protocols = exchange.route?.upgrades ?? exchange.connection.listener.settings.upgrades
         return protocols.wanted(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
     }
 
-    /// Whether the exchange asks its backend for another protocol.
+    /// Whether the backend request includes an upgrade.
     static func isAskedFor(by exchange: Exchange) -> Bool { exchange.extras?.upgrade != nil }
 
-    /// Whether a backend that speaks HTTP/2 was asked over HTTP/1.1: when that fails too, it does not support the protocol.
+    /// Whether an upgrade to an HTTP/2 backend fell back to HTTP/1.1.
+    ///
+    /// If that fails too, the protocol is unsupported.
     static func isWithoutWay(_ exchange: Exchange, pool: LoopPool) -> Bool {
         pool.http2 != nil && exchange.backend?.lacksTunnels == true && self.isAskedFor(by: exchange)
             && exchange.machine.response == .pending
     }
 
-    /// Adds Connection and Upgrade to a head, of the request or of its answer, that changes the protocol.
+    /// Adds `Connection` and `Upgrade` headers to a request or response head.
     static func write(_ name: [UInt8], to head: inout ByteBuffer) {
-        // The fields are inserted before the empty line at the head's end.
+        // Insert the headers before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Connection: Upgrade\r\nUpgrade: ")
         head.writeBytes(name)
         head.writeStaticString("\r\n\r\n")
     }
 
-    /// The protocol that a backend changes to by the head that was just parsed; nil when it was not asked for that one.
+    /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
     static func agreedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
         guard let name = exchange.extras?.upgrade, name.withUnsafeBytes({ parser.changes(to: $0, in: raw) }),
@@ -58,7 +59,7 @@ enum Tunnel {
         exchange.arm(now: exchange.worker.now)
     }
 
-    /// The client sends no more through the tunnel: tells the backend.
+    /// Propagates the client's half-close to the backend.
     static func clientFinished(in exchange: Exchange, now: UInt64) {
         exchange.machine.requestEnded()
         exchange.arm(now: now)
@@ -66,7 +67,7 @@ enum Tunnel {
         exchange.upstream?.endOutput()
     }
 
-    /// The backend sends no more through the tunnel: tells the client.
+    /// Propagates the backend's half-close to the client.
     static func backendFinished(in exchange: Exchange, now: UInt64) {
         guard exchange.machine.response == .tunnel else { return }
         exchange.machine.backendFinished()
@@ -74,18 +75,18 @@ enum Tunnel {
         exchange.connection.endOutput()
     }
 
-    /// The backend's connection is over, and so is the tunnel: what the backend has sent still reaches the client (RFC 9110
-    /// section 9.3.6).
+    /// Ends the tunnel when the backend closes; data already received still reaches the client (RFC 9110 section
+    /// 9.3.6).
     ///
-    /// Returns why the tunnel has ended; nil where the backend has ended it in an orderly way.
+    /// Returns the failure reason, or nil for a clean close.
     static func backendClosed(of exchange: Exchange, error: (any Error)?) -> AnswerReason? {
-        // A backend that had finished sending may close or reset its connection at any time: that is no failure.
+        // After the backend's half-close, a close or reset is not a failure.
         let isBroken = (error is IOError || error is StreamFailure) && exchange.machine.response == .tunnel
         if isBroken { exchange.connection.stream?.tunnelBroke() }
         return isBroken ? .connectionTerminated : nil
     }
 
-    /// The client has closed a tunnel in which the backend had finished before: the client's last bytes are still sent.
+    /// Closes the backend connection once the client's last bytes are written, after both sides have finished.
     static func leaveBackend(of exchange: Exchange, now: UInt64) {
         guard let upstream = exchange.upstream else { return }
         exchange.upstream = nil
@@ -94,7 +95,7 @@ enum Tunnel {
 }
 
 extension Exchange {
-    /// The backend changes the protocol: the two connections form a tunnel from now on.
+    /// Turns the two connections into a tunnel after the backend's 101.
     func openTunnel(by pool: LoopPool, now: UInt64) {
         self.machine.tunnelOpened()
         self.upstream?.allowHalfClosure()

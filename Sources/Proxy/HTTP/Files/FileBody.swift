@@ -4,24 +4,24 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The body of an answer that is a part of a file, which is sent as its client takes it.
+/// Streams a file range as a response body, with back-pressure.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 final class FileBody: @unchecked Sendable {
-    /// Bytes that are sent at once, and brought into memory at once.
+    /// The number of bytes sent or prefetched at a time.
     private static let pieceMax = 262_144
-    /// Bytes that are compressed at once.
+    /// The number of bytes compressed at a time.
     private static let compressedMax = 65_536
-    /// Pieces after which other connections have their turn.
+    /// The number of chunks sent before yielding to other connections.
     private static let turnMax = 4
 
     private let file: OpenFile
-    /// What was not sent yet.
+    /// The unsent file range.
     private var rest: Range<Int>
-    /// Up to where the file was brought into memory.
+    /// The offset up to which the file has been read into the page cache.
     private var readEnd = 0
     private(set) var awaitsDisk = false
-    /// Whose answer it is; nil before that begins.
+    /// Nil until the response starts.
     private var exchange: Exchange?
 
     init(_ file: OpenFile, _ part: Range<Int>) {
@@ -29,7 +29,7 @@ final class FileBody: @unchecked Sendable {
         self.rest = part
     }
 
-    /// Sends the answer's head, and the body after it.
+    /// Sends the response head and starts the body.
     func begin(_ answer: RouteAnswer, for exchange: Exchange, now: UInt64) {
         exchange.skipWholeBody()
         exchange.connection.listener.metrics.countAnswer(status: answer.status)
@@ -47,7 +47,7 @@ final class FileBody: @unchecked Sendable {
         self.goOn(exchange, now: now)
     }
 
-    /// Sends what the client takes now; the exchange may be over afterwards.
+    /// Sends as much as the client accepts, which may finish the exchange.
     func goOn(_ exchange: Exchange, now: UInt64) {
         guard !self.awaitsDisk else { return }
         exchange.armForFile(now: now)
@@ -71,14 +71,16 @@ final class FileBody: @unchecked Sendable {
                 self.rest = (self.rest.lowerBound + count)..<self.rest.upperBound
                 exchange.record.bytesOut &+= UInt64(count)
             case .full: return
-            // The client has been told of more bytes than there are now.
+            // The file is now shorter than the Content-Length already sent.
             case .failed: return exchange.abort(.responseIncomplete, now: now)
             }
         }
         exchange.worker.eventLoop.execute { self.goOnLater() }
     }
 
-    /// Compresses a piece; false where the encoder goes on later, and ends the exchange itself.
+    /// Compresses a chunk.
+    ///
+    /// Returns false if compression continues later and will finish the exchange itself.
     private func compress(_ piece: Range<Int>, by compressed: CompressedBody, _ exchange: Exchange) -> Bool {
         var bytes = ByteBufferAllocator().buffer(capacity: piece.count)
         guard self.file.read(piece, into: &bytes) else {
@@ -107,7 +109,7 @@ final class FileBody: @unchecked Sendable {
         }
     }
 
-    /// Goes on in a later turn of the event loop, in which the exchange may serve another request.
+    /// Resumes in a later event loop iteration, unless the exchange has been reused by then.
     private func goOnLater() {
         guard let exchange = self.exchange, exchange.extras?.file === self else { return }
         self.goOn(exchange, now: exchange.worker.now)

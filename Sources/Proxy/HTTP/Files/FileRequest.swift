@@ -6,11 +6,11 @@ import NIOCore
 import NIOPosix
 import Routing
 
-/// A request for a file that is held while the disk is asked.
+/// A static file request that is suspended during blocking disk I/O.
 final class FileRequest: HeldRequest, @unchecked Sendable {
-    /// Threads that may wait for a disk, so that event loops do not.
+    /// The threads for blocking disk I/O.
     ///
-    /// They are never stopped, so that each request gets its answer until the process ends.
+    /// They are never stopped, so every request completes until the process exits.
     fileprivate static let threads: NIOThreadPool = {
         let threads = NIOThreadPool(numberOfThreads: 16)
         threads.start()
@@ -19,7 +19,7 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
 
     private let question: FileQuestion
     private let route: RouteActions
-    /// The pools that the route's indices mean, also after a reload.
+    /// The pools that the route's indices refer to, retained across a reload.
     private let pools: [LoopPool]
 
     init(
@@ -35,7 +35,7 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
         super.init(exchange, raw)
     }
 
-    /// Looks for the file on a thread that may wait, and goes on with what it finds.
+    /// Looks up the file on the thread pool, then resumes the request.
     func askDisk(now: UInt64) {
         guard let folder = self.route.files else { return }
         let (exchange, question) = (self.exchange, self.question)
@@ -57,7 +57,7 @@ final class FileRequest: HeldRequest, @unchecked Sendable {
 }
 
 extension FileBody {
-    /// Waits for the disk, and calls a closure on the event loop afterwards.
+    /// Runs `work` on the thread pool, then calls `then` on the event loop.
     static func wait(
         on eventLoop: any EventLoop,
         _ work: @escaping @Sendable () -> Void,
@@ -71,20 +71,20 @@ extension FileBody {
 }
 
 extension Exchange {
-    /// Whether the answer waits for a disk.
+    /// Whether the response is waiting for disk I/O.
     var awaitsDisk: Bool {
         guard let extras = self.extras else { return false }
         if case .file = extras.pause { return true }
         return extras.file?.awaitsDisk == true
     }
 
-    /// Sets the deadline of an answer with a file, which ends where neither the disk nor the client does anything.
+    /// Sets the idle timeout of a file response, which covers both the disk and the client.
     func armForFile(now: UInt64) {
         let timeout = self.route?.idleTimeout ?? self.connection.listener.settings.idleTimeout
         self.connection.arm(.exchange, now: now, after: timeout)
     }
 
-    /// Who answers a request whose route has a folder; nil where the route's target does.
+    /// Serves a request from the route's directory, or returns nil to fall back to the route's target.
     func findFile(for route: RouteActions, among pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination? {
         guard let folder = route.files else { return nil }
         guard self.method == .get || self.method == .head else {
@@ -112,7 +112,7 @@ extension Exchange {
         return self.destination(with: found, raw)
     }
 
-    /// Who answers with what was found; nil where there is no file.
+    /// Maps a file lookup result to a destination, or nil if the file does not exist.
     fileprivate func destination(
         with found: Result<FileAnswer, FileFault>,
         _ raw: UnsafeRawBufferPointer
@@ -132,7 +132,7 @@ extension Exchange {
     }
 
     private func fail(_ status: Int, because code: CInt) -> Destination {
-        self.useExtras().fault = AnswerFault("the file cannot be read: \(String(cString: strerror(code)))")
+        self.useExtras().fault = AnswerFault("cannot read file: \(String(cString: strerror(code)))")
         return .answer(.error(status))
     }
 }

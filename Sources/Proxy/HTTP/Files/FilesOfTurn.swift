@@ -1,10 +1,10 @@
 import EventLoops
 import Files
 
-/// The small files that an event loop has read in its present turn.
+/// Caches small files for one event loop iteration.
 ///
-/// Where many clients ask for one file, the first of them has it looked up, and the others that are served in the same turn get the
-/// same. A changed file is seen by the next request all the same: what a client sends behind an answer is read in a later turn.
+/// Requests for the same file in one iteration share a lookup. A client's next request still sees a changed file,
+/// because it is read in a later iteration.
 final class FilesOfTurn: SocketSource {
     private struct Wanted: Hashable {
         let folder: ObjectIdentifier
@@ -12,11 +12,10 @@ final class FilesOfTurn: SocketSource {
         let codings: [UInt8]
     }
 
-    /// Files that are kept at a time.
     private static let countMax = 64
     private var answers: [Wanted: FileAnswer] = [:]
 
-    /// The answer of a folder where it need not wait for the disk.
+    /// Looks up a file without blocking on the disk.
     func answer(_ question: FileQuestion, of folder: ServedFolder, on worker: Worker) throws(FileFault) -> FileAnswer {
         guard question.isPlain else { return try folder.answer(question, mayWait: false) }
         let wanted = Wanted(folder: ObjectIdentifier(folder), path: question.path, codings: question.codings)

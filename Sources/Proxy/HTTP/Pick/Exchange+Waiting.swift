@@ -2,7 +2,7 @@ import Backends
 import Balancing
 import Routing
 
-/// Requests that wait for a backend: for one with room, or for one to come back.
+/// Queueing for a backend with free capacity.
 extension Exchange: PoolClient {
     var cameAt: UInt64 { self.record.started }
     var isWaiting: Bool {
@@ -54,7 +54,7 @@ extension Exchange: PoolClient {
         self.pick(from: successor, now: now)
     }
 
-    /// Goes on in the pool that a reload has put in the place of this one; no backend has the request.
+    /// Moves an exchange with no active attempt to the pool that replaced its pool in a reload.
     func changePool(to successor: LoopPool) {
         self.pool = successor
         if successor.roster.sticky == nil { self.session = nil } else { self.session?.move(to: successor) }
@@ -62,9 +62,9 @@ extension Exchange: PoolClient {
         self.backend = nil
     }
 
-    /// Acquires a slot at a backend that the pool chooses, or at the session's own.
+    /// Leases a backend, preferring the sticky session's.
     ///
-    /// Without a session it is the one at which the client has logged in a connection, as long as that can have the request.
+    /// Without a session, it prefers an available backend to which the client has a pinned connection.
     func acquire(from pool: LoopPool, now: UInt64) -> BackendPick {
         if pool.keepsApart, self.session?.home == nil, let home = self.connection.login?.backend(in: pool),
             case .backend(let lease) = pool.acquire(session: home, tried: self.tried, now: now)
@@ -82,9 +82,9 @@ extension Exchange: PoolClient {
         self.session?.acquireReserved(from: pool, tried: self.tried, now: now)
     }
 
-    /// Waits in the pool's queue, where that has room.
+    /// Queues the request, or rejects it if the queue is full.
     ///
-    /// `reason`: Why no backend that was tried before could have the request.
+    /// `reason` is why earlier attempts failed.
     func enterQueue(of pool: LoopPool, after reason: AnswerReason = .noBackend, now: UInt64) {
         guard !self.connection.input.isClosed else {
             self.abort(.clientGone, now: now)
@@ -107,22 +107,22 @@ extension Exchange: PoolClient {
     }
 }
 
-/// Requests that no backend can have now, since all are down or refuse connections.
+/// Waiting for recovery when all backends are down or refuse connections.
 extension Exchange {
-    /// How long a request waits for a backend to come back, and what it is answered when none does.
+    /// The deadline for a backend to recover, and the error to report if none does.
     struct AwaitedReturn {
-        /// In nanoseconds of the monotonic clock.
+        /// The deadline in monotonic nanoseconds.
         let until: UInt64
         let reason: AnswerReason
     }
 
-    /// Whether it waits for a backend to come back, and not for one with room.
+    /// Whether the request waits for a backend to recover rather than for free capacity.
     var awaitsReturn: Bool { self.isWaiting && self.extras?.awaited != nil }
 
-    /// Waits for a backend to come back where that may be soon, and otherwise answers.
+    /// Waits for a backend to recover if that is possible; otherwise sends an error response.
     func lackBackend(in pool: LoopPool, because latest: AnswerReason, now: UInt64) {
         let awaited = self.extras?.awaited
-        // That there is none now says less than why the last one could not be reached.
+        // The last connect error is more informative than "no backend".
         let reason = latest == .noBackend ? awaited?.reason ?? latest : latest
         guard pool.present.mayRecover || latest != .noBackend,
             let until = awaited?.until ?? self.returnDeadline(in: pool, after: reason, now: now), until > now,
@@ -138,18 +138,18 @@ extension Exchange {
         if pool.isRetired { self.move(to: pool.successor) }
     }
 
-    /// Until when a request waits that was not sent for this reason; nil where waiting does not help.
+    /// Returns how long to wait for recovery after this failure, or nil if waiting cannot help.
     private func returnDeadline(in pool: LoopPool, after reason: AnswerReason, now: UInt64) -> UInt64? {
         let end = now &+ (Retrying.plan(for: self, pool)?.wait ?? RetryPlan.usualWait)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
-        // It has waited for the connection already.
+        // Subtract the time already spent connecting.
         case .connectTimeout: return end - min(end, pool.settings.connectTimeout)
         default: return nil
         }
     }
 
-    /// What it is answered when it has waited in vain.
+    /// The error to report if the wait times out.
     var reasonOfWaiting: AnswerReason {
         self.awaitsReturn ? self.extras?.awaited?.reason ?? .noBackend : .queueTimeout
     }

@@ -4,21 +4,20 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Request bodies that are buffered before a backend gets the request, in pools that are configured so: a slow client keeps no
-/// backend busy.
+/// Buffers request bodies before picking a backend, so that slow clients do not tie up backends.
 ///
-/// The bytes wait in the client connection's input, and are then forwarded like any body that arrived before its backend was
-/// there.
+/// The bytes stay in the client connection's input, and are later forwarded like any body that arrived before the
+/// backend connection.
 enum RequestBuffering {
-    /// The most bytes that are buffered of one body: uploads from phones fit.
+    /// The buffer limit per body, sized to fit uploads from phones.
     static let sizeMax = 16 << 20
 
-    /// Whether the node reads a request's body before a backend does: for the pool's sake, or it has to find the route.
+    /// Whether the body is read before a backend is picked, for buffering or for routing.
     static func holdsBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
         (pool.settings.buffersRequests && !exchange.requestBody.isComplete) || exchange.extras?.waitingBytes ?? 0 > 0
     }
 
-    /// Begins to buffer the body of a request; false where it is forwarded at once.
+    /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
     static func begin(_ exchange: Exchange, for pool: LoopPool) -> Bool {
         guard pool.settings.buffersRequests, exchange.machine.request == .receivingBody else { return false }
         let extras = exchange.useExtras()
@@ -28,7 +27,9 @@ enum RequestBuffering {
         return true
     }
 
-    /// Reads what has arrived of the body; false when more has to come first or the exchange is over.
+    /// Scans newly received body bytes.
+    ///
+    /// Returns false if more are needed or the exchange has ended.
     static func gather(_ exchange: Exchange) -> Bool {
         guard let extras = exchange.extras, case .body(var body)? = extras.pause, let pool = exchange.pool,
             var rest = exchange.connection.input.bytes
@@ -63,8 +64,9 @@ enum RequestBuffering {
         return true
     }
 
-    /// Says how long a body is that came in chunks and was gathered as a whole, as if its client had known that: many applications
-    /// read no chunks, such as those that speak WSGI or CGI.
+    /// Replaces chunked encoding with `Content-Length` on a fully buffered body.
+    ///
+    /// Many applications, such as WSGI and CGI ones, cannot read chunked requests.
     static func sayLength(of exchange: Exchange) {
         guard let extras = exchange.extras, extras.waitingBytes > 0, exchange.machine.request == .receivingBody,
             exchange.requestBody.announcedLength == nil, var rest = exchange.connection.input.bytes
@@ -89,13 +91,13 @@ enum RequestBuffering {
         if length == 0 { exchange.machine.requestEnded() }
     }
 
-    /// Whether a body in chunks may have fields behind its last chunk, for which there is no place without chunks.
+    /// Whether a chunked body may have trailers, which require chunked encoding.
     private static func hasTrailers(_ body: ByteBufferView) -> Bool {
         let end = "\r\n0\r\n\r\n".utf8
         return !body.suffix(end.count).elementsEqual(end) && !body.elementsEqual(end.dropFirst(2))
     }
 
-    /// A request's head with Content-Length in the place of Transfer-Encoding.
+    /// Returns the head with `Transfer-Encoding` replaced by `Content-Length`.
     private static func head(_ head: ByteBuffer, length: Int) -> ByteBuffer {
         head.withUnsafeReadableBytes { raw in
             guard let line = FieldLines(raw).first(where: { $0.isNamed("transfer-encoding") }) else { return head }

@@ -7,17 +7,17 @@ import NIOCore
 import Routing
 import Statistics
 
-/// The session that a request belongs to, in a pool with sticky cookies: its requests go to the same backend.
+/// A request's sticky session, which ties it to one backend by a cookie.
 ///
-/// A class, since Swift copies and destroys a large optional struct field by field even where it is nil.
+/// It is a class because Swift copies and destroys a large optional struct field by field, even when it is nil.
 final class Session {
-    /// What was read from the request's cookies.
+    /// The state parsed from the request's cookies.
     private(set) var cookies: StickySession
-    /// The session's backend, even when it leaves the pool's list.
+    /// The session's backend, retained even if it is removed from the pool.
     private(set) var home: LoopBackend?
     /// Whether the client speaks TLS.
     private let isSecure: Bool
-    /// The domain of its cookie, where that depends on the request.
+    /// The cookie's `Domain`, if it depends on the request.
     private let domain: [UInt8]
 
     /// Looks for the session in the request whose head was just parsed.
@@ -42,7 +42,7 @@ final class Session {
         self.domain = table.hasDomain ? table.domain(for: request) : []
     }
 
-    /// Calls a closure with a rewrite that also removes the node's own cookie, or its tag from the application's cookie.
+    /// Calls `body` with a rewrite that also strips Apus's sticky cookie, or its tag in the application's cookie.
     static func withCookieEdit(
         _ rewrite: RequestRewrite,
         pool: LoopPool,
@@ -59,16 +59,16 @@ final class Session {
         }
     }
 
-    /// Picks a backend: the session's own as long as it can have the request, else another.
+    /// Leases the session's backend if it is available, or else another.
     ///
-    /// `key`: The request's, by which a pool that hashes chooses another one.
+    /// `key` is the request's hash key, used for the fallback in a hashing pool.
     func acquire(from pool: LoopPool, key: UInt64, tried: TriedBackends, now: UInt64) -> BackendPick {
         if let home = self.home {
             switch pool.acquire(session: home, tried: tried, now: now) {
             case .backend(let lease):
                 self.cookies.result = .kept
                 return .backend(lease)
-            // Where the whole pool is full no other backend has a free slot either, and the session waits for its own.
+            // The whole pool is full, so no other backend has a slot either; wait for the session's backend.
             case .full: return .full
             case .none: self.cookies.result = pool.whyNotSession(home, tried: tried)
             }
@@ -79,9 +79,9 @@ final class Session {
         return pool.acquire(key: key, tried: tried, now: now)
     }
 
-    /// Acquires a slot at the session's backend where that takes no new work.
+    /// Leases the session's backend if it accepts only existing sessions.
     ///
-    /// The requests in the pool's queue do not wait for such a backend, so this one need not queue up behind them.
+    /// Queued requests cannot use such a backend, so this one may bypass the queue.
     func acquireReserved(from pool: LoopPool, tried: TriedBackends, now: UInt64) -> Lease? {
         guard let home = self.home, let index = home.index, !pool.present.table.takesNewWork(index),
             case .backend(let lease) = pool.acquire(session: home, tried: tried, now: now)
@@ -90,14 +90,16 @@ final class Session {
         return lease
     }
 
-    /// Moves the session to the pool that a reload has put in the place of its own; that pool must have sessions too.
+    /// Moves the session to the pool's replacement after a reload.
+    ///
+    /// That pool must also be sticky.
     func move(to successor: LoopPool) {
         guard let home = self.home else { return }
         self.home = successor.backends.first { $0.shared === home.shared }
         if self.home == nil { self.cookies.result = .removed }
     }
 
-    /// Adds the session's cookie to an answer's head, which begins at `start`, unless the client has it already.
+    /// Adds the sticky cookie to the response head at `start`, unless the client already has it.
     func addCookie(at backend: LoopBackend?, to output: inout ByteBuffer, from start: Int, pool: LoopPool) {
         // A backend that has left the pool gets no more sessions.
         guard let table = pool.roster.sticky, let index = backend?.index else { return }

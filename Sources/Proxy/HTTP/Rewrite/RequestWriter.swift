@@ -4,18 +4,18 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The phase "rewrite": a request's head as a backend gets it.
+/// The "rewrite" phase: builds the request head for the backend.
 enum RequestWriter {
-    /// Rewrites the head that was just parsed, into a buffer that goes back to the worker's when the answer begins.
+    /// Rewrites the just-parsed head into a pooled buffer, which is recycled when the response starts.
     ///
     /// - Parameters:
-    ///   - exchange: The request's.
-    ///   - raw: The head.
-    ///   - pool: Whose backends get it.
-    ///   - forwarding: What earlier phases have decided.
-    ///   - upgrade: The protocol that the backend is asked for; nil for none.
-    ///   - maxForwards: The new value of Max-Forwards; nil where the request has none that counts.
-    /// - Returns: The head.
+    ///   - exchange: The request's exchange.
+    ///   - raw: The original head.
+    ///   - pool: The destination pool.
+    ///   - forwarding: The options chosen by earlier phases.
+    ///   - upgrade: The upgrade protocol to request, if any.
+    ///   - maxForwards: The new `Max-Forwards` value, if it applies.
+    /// - Returns: The rewritten head.
     static func write(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -108,7 +108,7 @@ enum RequestWriter {
         }
     }
 
-    /// Adds the client's certificate, and a host where the request has none.
+    /// Adds the client certificate, and a fallback host if the request has none.
     private static func addOwnValues(
         of connection: ClientConnection,
         _ parser: HeadParser,
@@ -132,9 +132,9 @@ enum RequestWriter {
 }
 
 extension Exchange {
-    /// The route's changes of the request, and those by which backends hear who the client is; nil where the route's are enough.
+    /// Returns the route's request changes plus the identity headers, or nil if the route's changes suffice.
     ///
-    /// They put what the client has proven into the place of what it has sent itself.
+    /// Identity headers sent by the client are replaced with the authenticated values.
     func changes(telling proven: ProvenFields, _ raw: UnsafeRawBufferPointer) -> RequestChanges? {
         let parser = self.parser
         var sent: [String] = []
@@ -145,7 +145,7 @@ extension Exchange {
         let changes = self.extras?.written?.requestChanges ?? self.route?.requestChanges
         let all = proven.lines.all
         if changes == nil, sent.isEmpty { return all.isEmpty ? nil : proven.lines.onlyChanges }
-        // What the route itself writes goes first, and may have what is proven in it.
+        // Headers set by the route take precedence; their templates may use the identity.
         let lines = changes.map { changes in all.filter { !changes.replaces($0.name) } } ?? all
         guard !sent.isEmpty || !lines.isEmpty else { return nil }
         let isAsPrepared = sent.isEmpty && lines.count == all.count

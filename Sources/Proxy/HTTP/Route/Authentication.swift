@@ -4,38 +4,40 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Authenticates the clients of routes that require it.
+/// Authenticates requests on protected routes.
 ///
-/// The result is known at once, or found out while the request is held, before a backend is picked and before its body is read.
+/// Unless the result is available immediately, the request is suspended before a backend is picked or the body is read.
 enum Authentication {
-    /// Why a request is refused that has no proof at all, as each browser's first one.
+    /// The rejection cause for a request without credentials, such as a browser's first request.
     static let noCredentials = "no credentials"
     fileprivate static let authorization = RequestField("authorization")
 
-    /// Whether a client is let in.
+    /// The outcome of authentication.
     enum Verdict: Sendable {
-        /// It is let in, and gets these cookies.
+        /// The client is authenticated, and the response sets these cookies.
         case admitted(ProvenClient, cookies: [FieldLine] = [])
-        /// It is refused; the last text is the challenge that it gets in `WWW-Authenticate`, if there is one.
+        /// The request is rejected, with an optional `WWW-Authenticate` challenge.
         case refused(cause: String, challenge: String?)
-        /// It is refused with the answer of the service that was asked.
+        /// The client gets this response instead, such as the auth service's or a login redirect.
         case answered(RouteAnswer, cause: String)
-        /// It could not be found out, for this reason.
+        /// Authentication could not be completed for the given reason.
         case unknown(String)
     }
 
-    /// What can be said at once about who has sent a request.
+    /// The result of the synchronous part of authentication.
     enum Finding {
         case known(Verdict)
-        /// It has to be found out, by checking this proof, or by asking a service where there is none.
+        /// The credential must be verified.
+        ///
+        /// If it is nil, the `forward_auth` service decides.
         case open(Proof?)
-        /// A provider or other members have to be asked.
+        /// The OIDC provider or other cluster members must be queried.
         case awaited(@Sendable () async -> Verdict)
     }
 
-    /// Looks for a proof in a request, and whether it is known already.
+    /// Extracts the request's credential and looks for a cached result.
     ///
-    /// `token`: What its query had by the name that is for tokens; nil for nothing.
+    /// `token` is the value of the token query parameter, if any.
     static func look(
         at request: RequestView,
         token: [UInt8]?,
@@ -65,10 +67,10 @@ enum Authentication {
 
     // MARK: Waiting
 
-    /// Begins to find out who sent a request that is held.
+    /// Starts the asynchronous authentication of a suspended request.
     static func ask(about held: UnprovenRequest, now: UInt64) {
         let exchange = held.exchange
-        // No deadline is needed: the check always calls back, and has a timeout of its own.
+        // No deadline is needed: the check has its own timeout and always calls back.
         exchange.worker.timers.clear(exchange.connection)
         let eventLoop = exchange.worker.eventLoop
         switch held.finding {
@@ -87,7 +89,7 @@ enum Authentication {
                     case .bad(let cause)?:
                         self.end(held, .refused(cause: cause, challenge: gate.challenge(isWrong: true)))
                     case .unclear(let cause)?: self.end(held, .unknown(cause))
-                    case nil: self.end(held, .unknown("too many passwords are being looked at"))
+                    case nil: self.end(held, .unknown("too many pending credential checks"))
                     }
                 }
             }
@@ -99,7 +101,7 @@ enum Authentication {
                 guard held.isWaiting else { return }
                 let answer = bytes.flatMap { ServiceAnswer($0, parser: exchange.parser) }
                 guard let answer else {
-                    self.end(held, .unknown("the service gave no answer"))
+                    self.end(held, .unknown("no response from auth service"))
                     return
                 }
                 self.end(held, held.withView { service.verdict(answer, about: $0) })
@@ -107,7 +109,7 @@ enum Authentication {
         }
     }
 
-    /// Goes on when it is known whether the client is let in.
+    /// Resumes the request with the authentication result.
     private static func end(_ held: UnprovenRequest, _ verdict: Verdict) {
         held.goOn { exchange, raw in
             let destination = exchange.enter(held.route, verdict, raw)
@@ -120,9 +122,9 @@ enum Authentication {
 }
 
 extension Exchange {
-    /// Goes on with a request whose route is known, and with the token that it may have in its query apart from it.
+    /// Calls `body` with the token query parameter removed from the head and passed separately.
     ///
-    /// Browsers can send no fields with WebSockets, events and downloads, and URLs are kept in many places.
+    /// Browsers cannot set headers on WebSockets, server-sent events or downloads, but URLs are widely logged.
     func withoutToken(
         _ route: FoundRoute,
         _ raw: UnsafeRawBufferPointer,
@@ -139,7 +141,7 @@ extension Exchange {
             ?? .refusal(Refusal(.malformedRequest))
     }
 
-    /// Calls a closure with the head as logs and traces may have it, which is without tokens in the query.
+    /// Calls `body` with secrets removed from the query, for logs and traces.
     func withShownHead<Result>(
         _ raw: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
@@ -160,7 +162,7 @@ extension Exchange {
         self.identity.fields = ProvenFields(listener.proven, proving: names, .none)
     }
 
-    /// Authenticates a request whose route is known; where that takes time, the request is held.
+    /// Authenticates a routed request, suspending it if necessary.
     func authenticate(
         for route: GatedRoute,
         by gate: RouteAccess.Gate,
@@ -178,7 +180,9 @@ extension Exchange {
         return self.hold(.authentication(UnprovenRequest(self, raw, route: route, finding: finding)))
     }
 
-    /// Holds a request by which a browser comes back from a provider or signs out, whatever the routes are; nil for all others.
+    /// Suspends and handles an OIDC callback or logout request, regardless of routes.
+    ///
+    /// Returns nil for other requests.
     func takeSignInStep(_ raw: UnsafeRawBufferPointer) -> Destination? {
         let request = self.view(raw)
         guard let clients = self.connection.listener.settings.signIns?.steps(askedBy: request),
@@ -189,7 +193,7 @@ extension Exchange {
         return self.hold(.authentication(UnprovenRequest(self, raw, route: nil, finding: finding)))
     }
 
-    /// Who answers the request, now that it is known whether its client is let in.
+    /// Returns the request's destination given the authentication result.
     fileprivate func enter(
         _ route: GatedRoute?,
         _ verdict: Authentication.Verdict,
@@ -198,7 +202,7 @@ extension Exchange {
         switch verdict {
         case .admitted(let client, let cookies):
             guard let route else { return .refusal(Refusal(.internalError)) }
-            // From here on the request has the fields that say who the client is.
+            // From here on, the request has its identity headers.
             self.identity.user = client.user
             let names = route.access.identityNames
             if !names.isEmpty {
@@ -227,14 +231,13 @@ extension Exchange {
     }
 }
 
-/// A request that is held until it is known who sent it.
+/// A request that is suspended until authentication completes.
 final class UnprovenRequest: HeldRequest, @unchecked Sendable {
-    /// Nil for a step of a sign-in.
+    /// Nil for an OIDC callback or logout.
     let route: GatedRoute?
-    /// What is to be found out.
+    /// The pending verification.
     let finding: Authentication.Finding
 
-    /// Holds the request whose head was just parsed.
     init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, route: GatedRoute?, finding: Authentication.Finding) {
         self.route = route
         self.finding = finding

@@ -2,9 +2,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Routes that depend on the body: it is buffered until it is whole, or longer than any of them looks at.
+/// Routing by request body, which is buffered until it is complete or exceeds the inspection limit.
 enum BodyRouting {
-    /// Keeps the head of a request whose route depends on its body.
+    /// Suspends a request whose route depends on its body.
     static func hold(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, _ search: RouteSearch) -> Destination {
         let listener = exchange.connection.listener
         let parser = exchange.parser
@@ -22,9 +22,11 @@ enum BodyRouting {
         return .later
     }
 
-    /// Reads the body as far as it has arrived; false when more has to come first or the exchange is over.
+    /// Inspects the body received so far.
     ///
-    /// The whole body has one deadline, and not one for each part, since what is held costs memory.
+    /// Returns false if more is needed or the exchange has ended.
+    ///
+    /// One deadline covers the whole body, because buffering it costs memory.
     static func lookAtBody(of exchange: Exchange) -> Bool {
         guard let extras = exchange.extras, var held = extras.takeHeldBody(),
             let waiting = exchange.connection.input.bytes
@@ -47,7 +49,7 @@ enum BodyRouting {
         }
     }
 
-    /// The body that was inspected was sent to the backend.
+    /// Releases the memory charged for an inspected body once it has been forwarded.
     static func forgetBody(_ extras: ExchangeExtras, of worker: Worker) {
         worker.heldBytes -= extras.waitingBytes
         extras.waitingBytes = 0

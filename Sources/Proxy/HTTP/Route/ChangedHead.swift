@@ -1,19 +1,14 @@
 import HTTPWire
 import Routing
 
-/// The client's head with its path in another spelling, or without secrets in its query: what decides by the request, and its backend,
-/// see only that.
+/// Temporarily substitutes an edited request head, with a normalized path or with secrets removed from the query.
+///
+/// Routing, authentication and the backend see only the edited head.
 enum ChangedHead {
-    /// Writes that head with another path, and calls a closure with it while the exchange's parser has it.
+    /// Parses a copy of the just-parsed head with its path normalized, and passes it to `body`.
     ///
-    /// Afterwards the parser has the client's own again, since what comes next, such as the log, is about that.
-    ///
-    /// - Parameters:
-    ///   - spelling: How the path is written.
-    ///   - exchange: The exchange, whose parser has just parsed the client's head.
-    ///   - raw: The client's head.
-    ///   - body: Called with the other one.
-    /// - Returns: What the closure returns; nil where there is no such path, or no valid request with it.
+    /// The original head is parsed again afterwards, because later steps such as logging use it. Returns nil if the
+    /// path cannot be normalized or the result is not a valid request.
     static func use<Result>(
         _ spelling: PathSpelling,
         for exchange: Exchange,
@@ -24,7 +19,9 @@ enum ChangedHead {
         return self.use(for: exchange, raw, in: path, write: { spelling.write(path.slice(of: raw), into: $0) }, body)
     }
 
-    /// The same without some parameters of the query, whose names are given without escapes.
+    /// Calls `body` with the given query parameters removed.
+    ///
+    /// `names` are unescaped.
     static func use<Result>(
         without names: Set<[UInt8]>,
         for exchange: Exchange,
@@ -46,7 +43,9 @@ enum ChangedHead {
         )
     }
 
-    /// The same with another text in any place, which is no longer than the one before.
+    /// Calls `body` with a byte range replaced.
+    ///
+    /// The replacement must not be longer than the original.
     static func use<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -59,7 +58,7 @@ enum ChangedHead {
         return self.useWithoutRestoring(for: exchange, raw, in: place, write: write, body)
     }
 
-    /// The same where nothing looks at the client's own head afterwards, so that it is not parsed again.
+    /// Calls `body` with a byte range replaced, without parsing the original head again afterwards.
     static func useWithoutRestoring<Result>(
         for exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -79,7 +78,7 @@ enum ChangedHead {
         }
     }
 
-    /// Copies the head with another text in a place of it, which is no longer than the client's; returns the length of all.
+    /// Copies the head with a range replaced by bytes that are no longer, and returns the new length.
     private static func copy(
         _ head: Slice<UnsafeRawBufferPointer>,
         to memory: UnsafeMutableRawBufferPointer,

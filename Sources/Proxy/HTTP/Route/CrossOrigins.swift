@@ -2,25 +2,25 @@ import Access
 import HTTPWire
 import Routing
 
-/// Answers browsers' questions about requests from pages of other origins (CORS).
+/// Handles CORS preflight requests and response headers.
 enum CrossOrigins {
     private static let origin = RequestField("origin")
     private static let method = RequestField("access-control-request-method")
     private static let headers = RequestField("access-control-request-headers")
 
-    /// What a preflight request gets, besides the fields of CORS.
+    /// The preflight response, before CORS headers are added.
     static let preflightAnswer = RouteAnswer(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
 
-    /// The CORS fields of the answer that a request gets, whether a backend's or the node's.
+    /// Returns the CORS headers for a request's response, whether proxied or local.
     static func lines(of rules: CrossOriginRules, for request: RequestView) -> [CrossOriginRules.Line] {
         let origin = self.value(of: self.origin, in: request)
         guard let origin, let method = self.wantedMethod(of: request) else { return rules.answer(to: origin) }
         return rules.preflight(from: origin, for: method, with: self.value(of: self.headers, in: request))
     }
 
-    /// Whether this is a preflight request, which a browser sends before the request itself.
+    /// Whether the request is a CORS preflight.
     ///
-    /// Browsers send neither cookies nor passwords with it, so it needs no authentication.
+    /// Browsers send no credentials with a preflight, so it bypasses authentication.
     static func isPreflight(_ request: RequestView) -> Bool {
         self.wantedMethod(of: request) != nil && self.value(of: self.origin, in: request) != nil
     }

@@ -6,9 +6,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Routes that do more than lead to a pool.
+/// Route actions beyond plain forwarding to a pool.
 extension Exchange {
-    /// Does what a route says about the request whose head was just parsed, up to the choice of the pool.
+    /// Applies a route's limits, CORS and authentication to the just-parsed request, and returns its destination.
     func follow(
         _ route: RouteActions,
         _ search: RouteSearch,
@@ -30,9 +30,9 @@ extension Exchange {
         return self.authenticate(for: gated, by: gate, token, raw)
     }
 
-    /// Goes on with a route when the client has proven who it is.
+    /// Continues a route after successful authentication.
     ///
-    /// All that may depend on that comes here: limits, texts and the choice of the pool.
+    /// Everything that may depend on the identity happens here: limits, templates and pool selection.
     func goOn(by route: GatedRoute, _ raw: UnsafeRawBufferPointer) -> Destination {
         if self.identity.fields != nil, let templates = route.actions.templates {
             self.write(templates, route.access, raw)
@@ -41,12 +41,14 @@ extension Exchange {
         return self.lead(by: route.actions, to: route.pools, raw)
     }
 
-    /// Who answers the request; `pools`: Those that the route's indices mean.
+    /// Returns a static file or else the route's target.
+    ///
+    /// The route's pool indices refer to `pools`.
     private func lead(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination {
         self.findFile(for: route, among: pools, raw) ?? self.leadOn(by: route, to: pools, raw)
     }
 
-    /// Who answers the request by the route's target, where no file does.
+    /// Returns the destination for the route's target, when no static file matched.
     func leadOn(by route: RouteActions, to pools: [LoopPool], _ raw: UnsafeRawBufferPointer) -> Destination {
         if let written = self.extras?.written {
             if written.isRefused { return .refusal(Refusal(.malformedRequest)) }
@@ -63,11 +65,11 @@ extension Exchange {
             index = pool
             forwarding.hasSplitCookie = hasCookie
         case .named(let pool):
-            // Without one, only the proof has told that there is none for this client.
+            // This fails only if the pool name depends on the authenticated identity.
             guard let pool = pool.index(for: self.view(raw)) else { return .refusal(Refusal(.noRoute)) }
             index = pool
         case .redirect(let redirect):
-            // Only a redirect of a request without a host cannot be written.
+            // A redirect fails only if the request has no host.
             return redirect.answer(self.view(raw)).map { .answer($0) } ?? .nobody(.malformedRequest)
         case .respond(let fixed): return .answer(fixed.answer)
         }
@@ -90,17 +92,19 @@ extension Exchange {
         return (number, cookie != nil)
     }
 
-    /// Refuses a request of which nobody can tell who decides on it.
+    /// Rejects a request with 400 if its path is ambiguous or routing exceeds its budget.
     func refuseUnclear(_ request: RequestView) -> Destination {
         let hasClearPath = RequestPath.isClear(request.path)
-        let cause = hasClearPath ? "it takes too long to find the route" : "the path can be read in two ways"
+        let cause = hasClearPath ? "route matching exceeded its budget" : "ambiguous request path"
         self.useExtras().fault = AnswerFault(cause)
         return .refusal(Refusal(.malformedRequest))
     }
 
-    // MARK: Settings and texts
+    // MARK: Settings and templates
 
-    /// Finds the route whose response fields a refusal gets: without the fields of CORS, browsers hide from scripts what it says.
+    /// Finds the route so that a rejection gets its response headers.
+    ///
+    /// Without CORS headers, scripts cannot read the error.
     func useRouteOfRefusal(_ raw: UnsafeRawBufferPointer) {
         let router = self.connection.listener.settings.router
         guard router.changesAnswers else { return }
@@ -114,10 +118,10 @@ extension Exchange {
         }
     }
 
-    /// Sets the exchange's route, whose response fields any answer gets, a backend's or the node's.
+    /// Sets the exchange's route, whose response headers apply to proxied and local responses.
     private func use(_ route: RouteActions, _ raw: UnsafeRawBufferPointer) {
         self.route = route.settings
-        // What was written while there was no route is the listener's.
+        // Discard the listener-level changes made before there was a route.
         self.extras?.written?.responseChanges = nil
         let access = self.connection.listener.access(by: route)
         if let templates = route.templates {
@@ -127,7 +131,7 @@ extension Exchange {
         }
     }
 
-    /// Writes the texts of the exchange's route, in the place of those that were written before.
+    /// Renders the route's templates, replacing earlier results.
     private func write(_ templates: RouteTemplates, _ access: RouteAccess?, _ raw: UnsafeRawBufferPointer) {
         let known = self.extras?.written?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: self.view(raw)) : ""
@@ -150,10 +154,9 @@ extension Exchange {
         )
     }
 
-    /// Adds the listener's fields for pages of other origins to the answer of a request without a route, and returns who answers it.
+    /// Adds the listener's CORS headers for a request without a route, and returns its destination.
     ///
-    /// A browser that asks before such a request may send it where no route forbids that: else the page would not learn that there is
-    /// none.
+    /// A preflight succeeds if the rules apply to all routes, so that the page can see the actual "no route" error.
     func withOpenOrigins(_ destination: Destination, _ raw: UnsafeRawBufferPointer) -> Destination {
         guard let origins = self.connection.listener.settings.origins else { return destination }
         self.extras?.written?.responseChanges = nil
@@ -164,7 +167,7 @@ extension Exchange {
         return .answer(CrossOrigins.preflightAnswer)
     }
 
-    /// Lets pages of other origins read why their request is refused whose head is too large or has a mistake.
+    /// Adds CORS headers so that scripts can read the error for an oversized or malformed head.
     func openToOrigin(of head: ByteBuffer) {
         guard let rules = self.connection.listener.settings.origins?.rules,
             let origin = head.withUnsafeReadableBytes({ FieldLines.list(of: "origin", in: $0) })
@@ -172,7 +175,7 @@ extension Exchange {
         self.write(rules.answer(to: origin))
     }
 
-    /// Changes fields of the answer beyond what the route does, whether it is a backend's or the node's.
+    /// Changes response headers in addition to the route's changes, for proxied and local responses.
     func changeAnswer(dropping names: [String] = [], adding lines: [FieldLine]) {
         let extras = self.useExtras()
         var written = extras.written ?? RouteTemplates.Written()
@@ -182,7 +185,7 @@ extension Exchange {
     }
 }
 
-/// The IDs by which logs, error pages and backends name a request.
+/// The ID that identifies a request in logs, in error pages and to backends.
 enum RequestID {
     private static let field = RequestField("x-request-id")
 
@@ -202,12 +205,12 @@ enum RequestID {
     }
 }
 
-/// A route that lets in only who proves who it is, as long as that is not known.
+/// A matched route, saved while its request awaits authentication.
 struct GatedRoute {
     let actions: RouteActions
     let access: RouteAccess
-    /// The pools that its indices mean, also after a reload.
+    /// The pools that the route's indices refer to, retained across a reload.
     let pools: [LoopPool]
-    /// See ``Admission/Verdict/postponed``.
+    /// See ``Admission/Verdict/deferredLimits``.
     let postponed: [RequestLimit]
 }

@@ -3,32 +3,31 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A request whose route depends on its body: its head is kept, and the body is read without removing it from the connection's
-/// input.
+/// Saves a request's head and decodes its body for routing, without consuming the connection's input.
 ///
-/// The bytes of the body stay with the connection and go to the backend as they came, once it is known which.
+/// The original body bytes are forwarded unchanged once a backend is picked.
 struct HeldBody {
     enum Progress: Equatable {
         case needsMore
         case complete
-        /// It is longer than any route reads.
+        /// The body exceeds the inspection limit of every route.
         case tooLong
         /// The framing is broken.
         case failed
     }
 
-    /// Bytes on the wire at most beyond twice the payload: chunks may be tiny and have extensions.
+    /// The wire bytes allowed beyond twice the payload limit, since chunks may be tiny and have extensions.
     private static let framingAllowance = 16_384
 
-    /// The request's head as it came.
+    /// The original request head.
     let head: ByteBuffer
     /// The limits it was parsed with.
     let headLimits: HeadLimits
-    /// The most bytes of payload that are read.
+    /// The maximum number of payload bytes to inspect.
     let limit: Int
-    /// What looking for the route by the head has cost; see ``ScanBudget/used``.
+    /// The routing budget already spent on the head; see ``ScanBudget/used``.
     let routingCost: Int64
-    /// See ``Admission/Verdict/postponed``.
+    /// See ``Admission/Verdict/deferredLimits``.
     var postponed: [RequestLimit] = []
     /// Whether the client waits for 100 (Continue), which this node sends.
     var answersExpect = false
@@ -46,12 +45,11 @@ struct HeldBody {
         self.reader = BodyReader(framing)
     }
 
-    /// Memory that this holds, in bytes.
     var heldBytes: Int { self.head.readableBytes + self.payload.readableBytes + self.scannedBytes }
 
-    /// Reads what came since the last call.
+    /// Decodes the bytes that have arrived since the last call.
     ///
-    /// `waiting`: All bytes behind the head that have arrived; it begins with those that were read before.
+    /// `waiting` holds all bytes received after the head, including those already scanned.
     mutating func look(at waiting: ByteBuffer) -> Progress {
         var rest = waiting
         rest.moveReaderIndex(forwardBy: self.scannedBytes)

@@ -2,7 +2,7 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// A request that is held until something else than its bytes tells who answers it.
+/// A request that is suspended until an asynchronous operation determines its destination.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
 class HeldRequest: @unchecked Sendable {
@@ -10,17 +10,16 @@ class HeldRequest: @unchecked Sendable {
     private final let head: ByteBuffer
     private final let headLimits: HeadLimits
 
-    /// Keeps the head that was just parsed.
+    /// Copies the just-parsed head.
     init(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         self.exchange = exchange
         self.head = ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<exchange.parser.headLength]))
         self.headLimits = exchange.connection.listener.settings.headLimits
     }
 
-    /// Whether the exchange still waits: its client may have gone, and it may serve another by now.
+    /// False if the client has disconnected, in which case the exchange may have been reused.
     final var isWaiting: Bool { self.exchange.extras?.pause?.request === self }
 
-    /// Memory that it holds, in bytes.
     final var heldBytes: Int { self.head.readableBytes }
 
     /// Calls a closure with the request, whose head is parsed again.
@@ -32,7 +31,7 @@ class HeldRequest: @unchecked Sendable {
         }
     }
 
-    /// Goes on with the request, if the exchange still waits; `decide`: Says who answers it, by its head.
+    /// Resumes the request if it is still waiting, with the destination that `decide` returns for its head.
     final func goOn(_ decide: (Exchange, UnsafeRawBufferPointer) -> Destination) {
         guard self.isWaiting else { return }
         let exchange = self.exchange
@@ -53,7 +52,7 @@ class HeldRequest: @unchecked Sendable {
 extension Exchange {
     private static let continueHead = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
 
-    /// Waits for the request's body; `asking`: Whether the client expects 100 (Continue) before it sends that.
+    /// Waits for the request body, first sending 100 Continue if the client expects it.
     func awaitBody(asking: Bool, now: UInt64) {
         self.connection.arm(.exchange, now: now, after: self.bodyTimeout)
         // A client that has sent some of the body does not wait.
@@ -62,7 +61,7 @@ extension Exchange {
         self.connection.flush()
     }
 
-    /// Holds a request, if there is memory for it.
+    /// Suspends the request, or rejects it if buffer memory is exhausted.
     func hold(_ pause: Pause) -> Destination {
         guard self.worker.mayHold else { return .refusal(Refusal(.resourcesExhausted)) }
         self.worker.heldBytes += pause.heldBytes

@@ -3,24 +3,23 @@ import EventLoops
 import HTTPWire
 import Routing
 
-/// Requests that are not forwarded: those in a forwarding loop, and those whose Max-Forwards is used up.
+/// Detects forwarding loops and enforces `Max-Forwards`.
 enum HopLimits {
-    /// The mark that a request gets on its way to a pool, by which loops are found.
+    /// Returns the loop detection token added to requests for this pool.
     static func mark(of exchange: Exchange, _ pool: LoopPool) -> LoopMark {
         LoopMark(place: exchange.connection.listener.settings.loopMark.bytes, pool: pool.settings.loopMark.bytes)
     }
 
-    /// What the limits say about a request.
     enum Verdict {
-        /// It goes on, and may be forwarded so often after this node (Max-Forwards); nil where it does not say.
+        /// Forward the request with this `Max-Forwards` value, if it has one.
         case forwarded(left: UInt64?)
-        /// It was here before.
+        /// The request has already passed through here.
         case looping
-        /// It was forwarded as often as its client wants, and this node answers it.
+        /// `Max-Forwards` is 0, so this node responds.
         case answered(RouteAnswer)
     }
 
-    /// Looks for signs in the request that was just parsed that it may not be forwarded; `mark`: What it has when it was here.
+    /// Checks the just-parsed request for the loop token and `Max-Forwards`.
     static func verdict(
         on parser: HeadParser,
         _ raw: UnsafeRawBufferPointer,
@@ -37,12 +36,12 @@ enum HopLimits {
 }
 
 extension RouteAnswer {
-    /// The answer to an OPTIONS request that is for this node.
+    /// The response to an OPTIONS request addressed to this node.
     fileprivate static var toOptions: RouteAnswer {
         RouteAnswer(status: 200, head: Array("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n".utf8))
     }
 
-    /// The answer to a TRACE request that is for this node: the request as it came, but for what is secret (RFC 9110 section
+    /// The response to a TRACE request addressed to this node: the request without sensitive headers (RFC 9110 section
     /// 9.3.8).
     fileprivate static func reflecting(_ parser: HeadParser, _ raw: UnsafeRawBufferPointer) -> RouteAnswer {
         var body: [UInt8] = []

@@ -1,23 +1,17 @@
 import HTTPWire
 import Routing
 
-/// The phase "route": compares a request with a listener's routes.
+/// The "route" phase: matches a request against a listener's routes.
 enum RouteFinder {
-    /// What comparing the routes has brought.
     enum Finding {
         case route(FoundRoute)
-        /// The path can be written in more than one way: routes and backend are to see only this one.
+        /// The path must be normalized before routes and the backend see it.
         case otherPath(PathSpelling)
     }
 
-    /// Finds the first route that matches a request.
+    /// Returns the first matching route, or the normalization that the path needs first.
     ///
-    /// - Parameters:
-    ///   - request: The request.
-    ///   - body: What is known of its body.
-    ///   - router: The listener's.
-    ///   - budget: What looking at the request may cost.
-    /// - Returns: The route, or how the path has to be written first.
+    /// `body` is as much of the body as is known. `budget` limits the cost of matching.
     static func find(
         _ request: RequestView,
         body: RequestBodyView,
@@ -29,7 +23,7 @@ enum RouteFinder {
         if router.looksAtPath, RequestPath.extraSlashes(request.parser.request.path.slice(of: request.bytes)) > 0,
             router.dependsOnPath(of: request)
         {
-            // Many readers take what follows two slashes for a host, and would see another path than the others.
+            // Many URL parsers treat the text after `//` as a host, and would see a different path.
             if router.hasPathJudge(found.target)
                 || router.target(for: request, body: body, budget: budget, skipsHost: true) != found.target
             {
@@ -40,13 +34,13 @@ enum RouteFinder {
     }
 }
 
-/// Another way to write the path that a client has sent.
+/// A normalization of the request path.
 enum PathSpelling {
-    /// Without segments `.` and `..`.
+    /// Resolves `.` and `..` segments.
     case resolved
     case withOneSlash
 
-    /// Writes the path, which is no longer than the client's, and returns its length; nil where there is none.
+    /// Writes the normalized path, which is never longer, and returns its length, or nil on failure.
     func write(_ path: UnsafeRawBufferPointer, into memory: UnsafeMutableRawBufferPointer) -> Int? {
         switch self {
         case .resolved: DotSegments.resolve(path, into: memory)
@@ -55,39 +49,39 @@ enum PathSpelling {
     }
 }
 
-/// What earlier phases, and earlier searches for the route, have found out about a request.
+/// State carried over from earlier phases and earlier routing passes.
 struct RouteSearch {
     let body: RequestBodyView
-    /// What the search has cost before; see ``ScanBudget/used``.
+    /// The routing budget already spent; see ``ScanBudget/used``.
     var cost: Int64 = 0
-    /// See ``Admission/Verdict/postponed``.
+    /// See ``Admission/Verdict/deferredLimits``.
     var postponed: [RequestLimit] = []
 }
 
-/// Who answers a request, as the phases before "pick" have decided.
+/// How a request is served, as decided before the "pick" phase.
 enum Destination {
     /// A backend of the exchange's pool.
     case pool(Forwarding)
-    /// The node, as the route is configured.
+    /// A direct response.
     case answer(RouteAnswer)
-    /// The node, with a file of the route's folder.
+    /// A static file from the route's directory.
     case file(RouteAnswer, FileBody)
-    /// The node, since no backend may have the request.
+    /// An error response, because the request was rejected.
     case refusal(Refusal)
-    /// The node, since no route tells what to do.
+    /// An error response, because no route applies.
     case nobody(AnswerReason)
-    /// It depends on what the exchange waits for; see ``ExchangeExtras/pause``.
+    /// Not known yet; see ``ExchangeExtras/suspension``.
     case later
 }
 
-/// What the phases before "pick" have decided about a request that a backend gets.
+/// Options for a request that is forwarded to a backend.
 struct Forwarding {
-    /// Who gets a copy; nil for nobody.
+    /// The pool that receives a copy, if any.
     var mirror: MirrorTarget?
-    /// Whether the client has shown the cookie of a split, which backends do not get.
+    /// Whether the request has a traffic split cookie, which is not forwarded.
     var hasSplitCookie = false
-    /// Whether this node answers `Expect: 100-continue` itself, so that the backend does not get the field.
+    /// Whether Apus handles `Expect: 100-continue` itself and removes the header.
     var answersExpect = false
-    /// In the place of the route's changes, where backends hear who the client is; else nil.
+    /// Replaces the route's request changes when identity headers are added.
     var changes: RequestChanges?
 }

@@ -2,7 +2,7 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// Requests to pools that send PROXY headers: each goes over a connection whose header has named its client.
+/// Sends PROXY headers to backends, so that each request uses a connection whose header names its client.
 enum Announcements {
     /// Sets the PROXY header of a connection that is opened for an exchange.
     static func announce(_ upstream: UpstreamHandler, _ version: ProxyHeader.Version, for exchange: Exchange) {
@@ -15,7 +15,7 @@ enum Announcements {
         if let header = upstream.announcement?.takeHeader() { upstream.enqueue(header) }
     }
 
-    /// The addresses that a pool's backends are told for an exchange; connections with them may be kept for its client from now on.
+    /// Returns the PROXY header addresses for an exchange, and registers the pool with the client's connection.
     static func route(of exchange: Exchange, at pool: LoopPool) -> ProxyHeader.AddressPair? {
         let route = self.route(of: exchange.connection)
         if let route { self.remember(route, of: exchange.connection, at: pool) }
@@ -31,8 +31,7 @@ enum Announcements {
         }
     }
 
-    /// The addresses that backends are told: the true client, with port 0 where a proxy named none, and the destination that it,
-    /// or the proxy, connected to.
+    /// Returns the real client's address (port 0 if unknown) and the destination that it or its proxy connected to.
     static func route(of client: ClientConnection) -> ProxyHeader.AddressPair? {
         let local = client.stream?.connection.localPlace ?? client.connection?.localPlace
         let destination = client.origin?.introduction?.route?.destination ?? local

@@ -5,34 +5,37 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Decides what follows when a backend fails: the request goes to another one where that is safe, else the client gets an error.
+/// Handles backend failures: retries on another backend if that is safe, and otherwise fails the request.
 enum Failover {
-    /// What an exchange does after a failure, or when something did not come in time.
+    /// The action an exchange takes after a failure or timeout.
     enum Step: ~Copyable {
-        /// Nothing: a backend has the request, or the rest of the answer is being written.
+        /// Keep waiting: a backend still has the request, or the response is being written.
         case wait
-        /// Its request goes to this backend.
+        /// Send the request to the leased backend.
         case send(Lease, LoopPool)
-        /// It gets a connection of its own to the backend that it has.
+        /// Open a dedicated connection to the same backend.
         case reconnect(LoopBackend, LoopPool)
-        /// Its request goes to a backend again; the reason is the answer when none is left.
+        /// Pick a backend again, and fail with this reason if none is left.
         case pick(LoopPool, orAnswer: AnswerReason)
-        /// No backend is left for it, for this reason; it waits where one may come back soon.
+        /// No backend is left.
+        ///
+        /// Wait for one to recover, or fail with this reason.
         case lackBackend(LoopPool, AnswerReason)
-        /// It is over; the reason is nil where all of the answer has come.
+        /// End the exchange.
+        ///
+        /// The reason is nil if the response is complete.
         case finish(AnswerReason?)
-        /// The client gets this error, or a broken connection when an answer has begun.
+        /// Send this error, or abort the client connection if the response has started.
         case giveUp(AnswerReason)
     }
 
-    /// A connection for an exchange could not be established.
     static func connectFailed(_ exchange: Exchange, _ reason: AnswerReason, now: UInt64) -> Step {
         guard let pool = exchange.pool else { return .wait }
         exchange.backend?.counts.connectFailures &+= 1
         return self.attemptFailed(exchange, .connect(reason), pool: pool, now: now)
     }
 
-    /// The connection to the backend ended.
+    /// Handles the close of the backend connection.
     static func connectionClosed(
         _ exchange: Exchange,
         _ upstream: UpstreamHandler,
@@ -50,14 +53,14 @@ enum Failover {
         if let failure = error as? StreamFailure {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
         }
-        // With TLS 1.3 a backend that refuses this node's certificate, or misses one, says so only after the handshake.
+        // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRefusal = error.flatMap { BackendTLSError($0) }?.kind == .alert
         return self.attemptFailed(exchange, .closed, because: isRefusal ? .tlsAlertReceived : nil, pool: pool, now: now)
     }
 
-    /// The connection ended behind the head of an answer.
+    /// Handles a backend close after the response head.
     private static func answerEnded(_ exchange: Exchange, _ upstream: UpstreamHandler, error: (any Error)?) -> Step {
-        // Request bytes that could not be written show that the backend did not end the connection in an orderly way.
+        // Unwritten request bytes mean that the backend did not close cleanly.
         let isBroken = error != nil || (exchange.machine.request == .receivingBody && !upstream.isWritable)
         let isWhole = exchange.answerBody.isComplete || (exchange.answerBody.endsByClosing && !isBroken)
         if isWhole, let compressed = exchange.extras?.compressed {
@@ -67,16 +70,16 @@ enum Failover {
         guard exchange.answerBody.endsByClosing, !isBroken else {
             return self.backendFailed(exchange, .responseIncomplete)
         }
-        // The connection's end is the end of an answer that has neither length nor chunks.
+        // The close marks the end of a close-delimited body.
         if !exchange.isHTTP10 { exchange.write(BodyReader.lastChunk) }
         return .finish(nil)
     }
 
     // MARK: Attempts
 
-    /// An attempt has failed before a byte of its answer: another one follows where the state machine allows it.
+    /// Handles an attempt that failed before any response bytes, retrying if the state machine allows.
     ///
-    /// `because`: A more precise reason than the failure itself gives.
+    /// `reason` overrides the failure's reason with a more precise one.
     static func attemptFailed(
         _ exchange: Exchange,
         _ failure: ExchangeStateMachine.AttemptFailure,
@@ -94,7 +97,7 @@ enum Failover {
         guard let failed = exchange.backend else { return .wait }
         exchange.endAttempt()
         pool.returnWatch?.isReached = false
-        // While a request waits for a backend to come back, each further refusal says only that it is not back yet.
+        // While the request waits for a backend to recover, repeated connect errors are not new failures.
         let isKnown = exchange.extras?.awaited != nil && exchange.machine.mayAwaitBackend
         if action != .retryFresh, !isKnown, let fault {
             pool.recordFailure(fault, backend: failed, of: exchange.requestMark)
@@ -108,7 +111,7 @@ enum Failover {
         return .pick(pool, orAnswer: reason ?? failure.reason)
     }
 
-    /// Gives up a backend that has not begun to answer, before the request goes to another one.
+    /// Abandons a backend that has not started to respond, before retrying on another.
     static func leaveBackend(_ exchange: Exchange, _ pool: LoopPool, after failure: BackendFailure) {
         guard let failed = exchange.backend else { return }
         exchange.endAttempt()
@@ -117,9 +120,9 @@ enum Failover {
         self.noteRetry(of: exchange, after: failure, backend: failed)
     }
 
-    /// Counts and logs that another backend gets the request, since this one failed.
+    /// Records a retry in metrics, the trace and the access log.
     ///
-    /// `isHedge`: Whether this backend goes on working on the request.
+    /// `isHedge` is true if `backend` keeps working on the request.
     static func noteRetry(
         of exchange: Exchange,
         after failure: BackendFailure,
@@ -133,10 +136,10 @@ enum Failover {
         exchange.useExtras().failedAttempts.addAttempt(failure, of: backend.shared.name)
     }
 
-    /// Checks found the backend down: a request that it has not begun to answer goes elsewhere where that is safe.
+    /// Fails over a request whose backend was marked down before it responded, if that is safe.
     ///
-    /// A tunnel is closed, so that its client can connect again and get another backend; one to a host that is gone would stay
-    /// silent until its timeout.
+    /// A tunnel is closed so that its client reconnects; otherwise a tunnel to a dead host would hang until its
+    /// timeout.
     static func backendWentDown(
         _ exchange: Exchange,
         _ failed: LoopBackend,
@@ -165,14 +168,14 @@ enum Failover {
         return .giveUp(reason)
     }
 
-    /// The backend's answer is refused: it breaks a rule, and there is no sensible way to understand it.
+    /// Fails the exchange because the backend's response is malformed beyond repair.
     static func answerRefused(_ exchange: Exchange, _ fault: AnswerFault) -> Step {
         if let pool = exchange.pool, Tunnel.isWithoutWay(exchange, pool: pool) { return .giveUp(.notImplemented) }
         exchange.useExtras().fault = fault
         return self.backendFailed(exchange, .invalidResponse)
     }
 
-    /// The stream of an exchange with a backend that speaks HTTP/2 ended before a byte of its answer.
+    /// Handles an HTTP/2 stream that failed before any response bytes.
     private static func streamFailed(
         _ exchange: Exchange,
         _ failure: StreamFailure,
@@ -186,9 +189,9 @@ enum Failover {
         case .noTunnels where Hedge.fallBack(exchange, now: now): return .wait
         case .malformed(let fault): return self.answerRefused(exchange, fault)
         case .otherProtocol:
-            return self.answerRefused(exchange, AnswerFault("the backend does not agree on HTTP/2"))
+            return self.answerRefused(exchange, AnswerFault("backend did not negotiate HTTP/2"))
         case .noTunnels:
-            // It takes no HTTP/2 streams for other protocols: it is asked over a new HTTP/1.1 connection.
+            // The backend does not support extended CONNECT, so retry on a new HTTP/1.1 connection.
             guard let backend = exchange.backend else { return .wait }
             backend.lacksTunnels = true
             return .reconnect(backend, pool)
@@ -197,7 +200,7 @@ enum Failover {
 }
 
 extension ExchangeStateMachine.AttemptFailure {
-    /// The answer when no other backend is left to try.
+    /// The error to report if no other backend is left.
     var reason: AnswerReason {
         switch self {
         case .connect(let reason): reason
@@ -211,14 +214,13 @@ extension BackendFailure {
         self =
             switch attempt {
             case .connect, .closed: .connection(attempt.reason)
-            // Only one stream failed, and its connection goes on with others.
+            // Only the stream failed, not its connection.
             case .reset, .refused: .invalid
             }
     }
 }
 
 extension Exchange {
-    /// Does what follows when a backend has failed, or when something did not come in time.
     func proceed(_ step: consuming Failover.Step, now: UInt64) {
         switch consume step {
         case .wait: break

@@ -4,20 +4,20 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Hedged requests: when a backend is late, a second one gets the request too.
+/// Hedged requests: when a backend is slow, the request is also sent to a second one.
 ///
-/// The client gets the first answer whose status is no reason to ask another backend, and the other attempt is given up.
+/// The first response with a non-retriable status wins, and the other attempt is canceled.
 enum Hedge {
-    /// What the head of an answer means for its attempt.
+    /// The classification of an attempt's response head.
     private enum Verdict {
         case undecided
         case serves
-        /// The status is a reason to ask another backend, and one has the request already.
+        /// The status is retriable, so the other attempt takes over.
         case unwanted(length: Int)
         case broken
     }
 
-    /// Lets the present attempt go on beside the next one.
+    /// Keeps the current attempt running alongside the next one.
     static func begin(_ exchange: Exchange) {
         guard let attempt = exchange.attempt.take() else { return }
         let backend = attempt.backend
@@ -25,15 +25,11 @@ enum Hedge {
         Failover.noteRetry(of: exchange, after: .late, backend: backend, isHedge: true)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
-    /// Bytes came from one of the backends that have the request.
+    /// Handles response bytes from either attempt, and returns whether that attempt wins.
     ///
-    /// - Parameters:
-    ///   - exchange: The request's.
-    ///   - arrived: The bytes; when this returns true, all bytes that have come from this backend.
-    ///   - upstream: The connection that they came from.
-    /// - Returns: Whether the client gets this backend's answer: then no other backend has the request any more.
+    /// If it wins, the other attempt is canceled and `arrived` holds all bytes received from the winner.
     static func decide(_ exchange: Exchange, by arrived: inout ByteBuffer, from upstream: UpstreamHandler) -> Bool {
         guard let extras = exchange.extras, extras.earlier != nil, let pool = exchange.pool else { return true }
         let now = exchange.worker.now
@@ -48,7 +44,7 @@ enum Hedge {
             return false
         case .serves:
             if isEarlier { self.goBack(exchange) } else { self.end(of: exchange) }
-            // There may be no deadline yet, when the other backend was still being connected to.
+            // There is no deadline yet if the other attempt was still connecting.
             exchange.arm(pool, now: now)
             return true
         case .unwanted(let length):
@@ -66,7 +62,7 @@ enum Hedge {
         return false
     }
 
-    /// Looks at the head of an answer; the bytes stay with its attempt as long as it is not complete.
+    /// Classifies a response head, buffering the bytes in the attempt until it is complete.
     private static func judge(
         _ arrived: inout ByteBuffer,
         of attempt: inout Attempt?,
@@ -83,7 +79,7 @@ enum Hedge {
             guard progress.mayBeComplete(raw, limits: limits) else { return .undecided }
             switch exchange.parser.parseAnswer(raw, limits: limits, requestMethod: exchange.method) {
             case .incomplete: return .undecided
-            // A head that is too long for the client's HTTP/2 stream is no failure of the backend.
+            // A head that is too large for the client's HTTP/2 stream is not a backend failure.
             case .failed(let error): return exchange.connection.stream != nil && error.status == 431 ? .serves : .broken
             case .complete(let length):
                 let isReason =
@@ -98,14 +94,11 @@ enum Hedge {
 
     // MARK: Back to one attempt
 
-    /// The present attempt has failed: waits for the earlier one alone.
+    /// Drops the current attempt and waits for the earlier one.
     ///
-    /// - Parameters:
-    ///   - exchange: The request's.
-    ///   - failure: How the present backend failed; nil when it did not.
-    ///   - mayBeAskedAgain: Whether it may still get the request.
-    ///   - now: The time.
-    /// - Returns: False when there is no earlier attempt.
+    /// Returns false if there is none.
+    ///
+    /// `failure` is recorded against the current backend unless it is nil.
     static func fallBack(
         _ exchange: Exchange,
         after failure: BackendFailure? = nil,
@@ -124,9 +117,9 @@ enum Hedge {
         return true
     }
 
-    /// Whether the connection was the earlier attempt's, which has failed: then the present one is waited for alone.
+    /// Records a failure and drops the earlier attempt if `upstream` belongs to it.
     ///
-    /// `failure`: How that backend failed.
+    /// Returns whether it did.
     static func lose(
         _ upstream: UpstreamHandler,
         of exchange: Exchange,
@@ -142,13 +135,13 @@ enum Hedge {
         return true
     }
 
-    /// Gives the earlier attempt up, if there is one; its connection is closed, since its answer is not wanted any more.
+    /// Cancels the earlier attempt, if any, and closes its connection.
     static func end(of exchange: Exchange) {
         guard let extras = exchange.extras, let earlier = extras.earlier.take() else { return }
         earlier.abandon()
     }
 
-    /// Whether the earlier attempt may still be answered; one that has had all the time that backends have is given up.
+    /// Returns whether the earlier attempt is within the response timeout, and cancels it if not.
     private static func isInTime(_ extras: ExchangeExtras, of exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
         guard let sent = extras.earlier?.sent, let backend = extras.earlier?.backend,
             now &- sent >= Retrying.responseTimeout(for: exchange, pool)
@@ -168,9 +161,9 @@ enum Hedge {
         exchange.machine.returned()
     }
 
-    /// Sets the deadline of the only backend that has the request now; it gets no more time than without a hedge.
+    /// Sets the deadline of the remaining attempt, which gets no more time than without hedging.
     private static func waitAlone(_ exchange: Exchange, _ pool: LoopPool, now: UInt64) {
-        // A backend that is still being connected to has a deadline of its own.
+        // An attempt that is still connecting has its own deadline.
         guard case .attached = exchange.machine.upstream else { return }
         let whole = Retrying.responseTimeout(for: exchange, pool)
         let limit = Retrying.answerTimeout(for: exchange, pool)

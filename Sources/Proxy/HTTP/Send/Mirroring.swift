@@ -7,9 +7,9 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Copies of requests for another pool: built while the request itself is forwarded, which they neither delay nor change.
+/// Request mirroring: copies requests to another pool without delaying or changing the originals.
 enum Mirroring {
-    /// A copy of the request whose rewritten head is at hand; nil where it is none of those that are copied.
+    /// Starts a copy of the rewritten request, or returns nil if it is not sampled or must be dropped.
     static func copy(
         of exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -26,7 +26,7 @@ enum Mirroring {
         var copy = MirrorCopy(
             pool: pool,
             method: exchange.method,
-            // A buffer of its own: the request's is reused when the answer begins.
+            // Copy the bytes, because the request's buffer is recycled when the response starts.
             head: ByteBuffer(bytes: head.readableBytesView),
             limit: mirror.bodySize,
             key: pool.settings.hashKey.key(exchange.view(raw)),
@@ -46,7 +46,7 @@ enum Mirroring {
         return copy
     }
 
-    /// Copies a piece of the body; a body that becomes too long is not mirrored.
+    /// Appends a body chunk to the copy, and drops the copy if it grows too large.
     static func append(_ piece: ByteBuffer, to extras: ExchangeExtras, of worker: Worker) {
         guard var copy = extras.mirror.take() else { return }
         let before = copy.heldBytes
@@ -59,7 +59,7 @@ enum Mirroring {
         }
     }
 
-    /// Sends the copy when the whole request is there.
+    /// Sends the copy once the request is complete.
     static func send(_ exchange: Exchange, now: UInt64) {
         guard exchange.machine.request == .complete, let copy = exchange.extras?.mirror.take() else { return }
         copy.pool.useMirrorLane().send(copy, now: now)
@@ -70,12 +70,12 @@ enum Mirroring {
 struct MirrorTarget {
     /// The pool as it was when the route was found.
     let pool: LoopPool
-    /// Share of the requests, 1 to 100.
+    /// The percentage of requests to mirror, 1 to 100.
     let percent: Int
-    /// Bytes of a body at most.
+    /// The maximum body size in bytes.
     let bodySize: Int
 
-    /// `pools`: Those that the indices of the configuration mean.
+    /// Resolves the mirror's pool index in `pools`.
     init(_ mirror: Route.Mirror, among pools: [LoopPool]) {
         self.pool = pools[mirror.pool]
         self.percent = mirror.percent

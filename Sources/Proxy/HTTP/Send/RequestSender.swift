@@ -3,19 +3,17 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The phase "send": a request's body on its way to the backend.
+/// The "send" phase: forwards the request body to the backend.
 enum RequestSender {
-    /// How far a body is.
     enum Progress {
-        /// What has arrived of it waits for a backend.
+        /// The received bytes are waiting for a backend connection.
         case waits
         case needsMore
         case complete
-        /// The request cannot go on, for this reason.
         case failed(AnswerReason)
     }
 
-    /// Forwards the body as far as it has arrived.
+    /// Forwards the body bytes received so far.
     static func forwardBody(of exchange: Exchange, now: UInt64) -> Progress {
         let connection = exchange.connection
         guard let upstream = exchange.upstream, case .attached = exchange.machine.upstream else {
@@ -41,10 +39,12 @@ enum RequestSender {
         }
     }
 
-    /// Keeps the first piece of a body so that the request can be sent again; a second one makes that impossible.
+    /// Buffers the first body chunk for retries.
+    ///
+    /// A second chunk makes the request non-replayable.
     private static func keep(_ piece: ByteBuffer, of exchange: Exchange) {
         guard exchange.machine.isReplayable else { return }
-        // Backends of HTTP/2 may refuse any request before they look at it; then it may be sent again.
+        // An HTTP/2 backend may refuse a stream unprocessed, which makes any request safe to retry.
         if exchange.replayBody == nil, exchange.machine.isRepeatable || exchange.pool?.http2 != nil {
             exchange.replayBody = piece
         } else {
@@ -55,7 +55,7 @@ enum RequestSender {
 }
 
 extension Exchange {
-    /// Writes the request, as far as it is there, to a connection that is now this exchange's.
+    /// Attaches a backend connection and sends the part of the request received so far.
     func attach(_ upstream: UpstreamHandler, pool: LoopPool, now: UInt64) {
         self.upstream = upstream
         upstream.exchange = self

@@ -1,11 +1,11 @@
-/// How many requests may reach a second backend: a share of those that came within ten seconds, and a few whatever came.
+/// Limits retries to a percentage of the requests in the last ten seconds, plus a fixed minimum.
 ///
-/// So a pool that fails gets little more than its load, and one with little traffic can still retry; the same rule as in
-/// Finagle and Linkerd.
+/// A failing pool therefore gets little extra load, while a low-traffic pool can still retry. Finagle and Linkerd use
+/// the same rule.
 struct RetryBudget {
-    /// Seconds that count, the one that is under way included.
+    /// The window length in seconds, including the current second.
     static let window = 10
-    /// Budgets share it until they count something.
+    /// Storage shared by all budgets until their first write.
     private static let nothing = [UInt64](repeating: 0, count: Self.window)
 
     private let percent: UInt64?
@@ -16,17 +16,19 @@ struct RetryBudget {
     /// The last second that was seen.
     private var second: UInt64 = 0
 
-    /// A budget.
+    /// Creates a budget.
     ///
     /// - Parameters:
-    ///   - percent: Retries for a hundred requests; nil for no bound.
-    ///   - minimum: Retries within the window that are allowed without any request.
+    ///   - percent: The retries allowed per 100 requests, or nil for no limit.
+    ///   - minimum: The retries allowed per window regardless of traffic.
     init(percent: Int?, minimum: Int) {
         self.percent = percent.map { UInt64($0) }
         self.minimum = UInt64(minimum)
     }
 
-    /// A request came; `now` is in nanoseconds of the monotonic clock.
+    /// Counts a request.
+    ///
+    /// `now` is monotonic time in nanoseconds.
     mutating func requestBegan(now: UInt64) {
         self.advance(to: now)
         self.requests[Int(self.second % UInt64(Self.window))] += 1
@@ -43,7 +45,9 @@ struct RetryBudget {
         return true
     }
 
-    /// Forgets the seconds that are too long ago; a time before the last one counts as that.
+    /// Clears the seconds that have left the window.
+    ///
+    /// An earlier time counts as the latest second.
     private mutating func advance(to now: UInt64) {
         let second = now / 1_000_000_000
         guard second > self.second else { return }
@@ -57,7 +61,7 @@ struct RetryBudget {
 }
 
 extension RetryBudget {
-    /// Retries a second that a pool may always make, as in Finagle and Linkerd.
+    /// The minimum per pool, as in Finagle and Linkerd.
     private static let alwaysAllowed = 10
 
     /// One event loop's part of a pool's budget.

@@ -4,14 +4,14 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Retries for the reasons that a pool or a route names: an answer's status, or a long wait for it.
+/// Retries triggered by a response status or a per-try timeout, as configured on the pool or route.
 enum Retrying {
-    /// The retry settings of the route, or else of the pool; nil where there are none.
+    /// Returns the route's retry settings, or else the pool's.
     static func plan(for exchange: Exchange, _ pool: LoopPool) -> RetryPlan? {
         exchange.route?.retries ?? pool.settings.retries
     }
 
-    /// How long a backend has for the head of its answer in all, in nanoseconds.
+    /// Returns the total timeout for the response head, in nanoseconds.
     static func responseTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
         exchange.route?.responseTimeout ?? pool.settings.responseTimeout
     }
@@ -23,8 +23,9 @@ enum Retrying {
         return min(whole, self.plan(for: exchange, pool)?.tryTimeout ?? whole)
     }
 
-    /// Acquires a retry from the pool's budget and limit, for a request that a backend may have worked on already; false when
-    /// either is used up.
+    /// Takes a retry from the pool's budget and concurrency limit, or returns false if either is exhausted.
+    ///
+    /// This applies to requests that a backend may already have processed.
     static func acquire(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
         guard self.plan(for: exchange, pool) != nil else { return true }
         let extras = exchange.useExtras()
@@ -39,15 +40,16 @@ enum Retrying {
         return true
     }
 
-    /// Releases the slot for retries, since the answer has begun: how long its body takes does not matter there.
+    /// Releases the retry slot once the response starts, since the limit does not cover the body.
     static func release(_ extras: ExchangeExtras, pool: LoopPool) {
         extras.slots.release(pool.shared.retries)
     }
 
-    // MARK: Answers
+    // MARK: Response status
 
-    /// A slot at another backend for a request whose answer has just been parsed, if its status is a reason to retry; nil when the
-    /// client gets this answer.
+    /// Leases another backend if the just-parsed status is retriable.
+    ///
+    /// Returns nil if the response is to be forwarded.
     static func backend(insteadOfAnswerTo exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
         guard self.plan(for: exchange, pool)?.isReason(status: exchange.parser.response.status) == true else {
             return nil
@@ -55,7 +57,9 @@ enum Retrying {
         return self.otherBackend(for: exchange, pool: pool, now: now)
     }
 
-    /// Leaves the answer whose head was just parsed, since another backend is asked; `rest` is what has arrived of its body.
+    /// Discards the just-parsed response before a retry.
+    ///
+    /// `rest` is the part of its body received so far.
     static func leaveAnswer(_ rest: ByteBuffer, of exchange: Exchange, pool: LoopPool, now: UInt64) {
         let head = exchange.parser.response
         if let backend = exchange.backend {
@@ -68,9 +72,9 @@ enum Retrying {
 
     // MARK: Time
 
-    /// An attempt has exceeded its timeout: another backend gets the request, or this one gets the rest of the response timeout.
+    /// Handles a per-try timeout by retrying, hedging, or waiting out the response timeout.
     ///
-    /// Returns nil when the response timeout is over as well.
+    /// Returns nil if the response timeout has also expired.
     static func attemptIsLate(_ exchange: Exchange, now: UInt64) -> Failover.Step? {
         guard exchange.machine.rules.looksAtAnswers, exchange.machine.canLeave, let pool = exchange.pool else {
             return nil
@@ -79,7 +83,7 @@ enum Retrying {
         let waited = now &- exchange.record.sent
         guard waited < whole else { return nil }
         let hedges = self.plan(for: exchange, pool)?.hedges == true
-        // Another backend would know neither the session nor the login, and might answer first.
+        // Another backend would lack the session or connection authentication, and might respond first.
         let hasSession = exchange.session.map { $0.home != nil && $0.home === exchange.backend } ?? false
         let isAtHome = hedges && (hasSession || exchange.upstream?.login != nil)
         if !exchange.hasAnswerBegun, exchange.extras?.isHedged != true, !isAtHome,
@@ -93,7 +97,7 @@ enum Retrying {
         return .wait
     }
 
-    /// A slot at a backend that was not tried, if the request may be retried and the pool's budget allows it.
+    /// Leases an untried backend if the request is retriable and the budget allows it.
     private static func otherBackend(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Lease? {
         let before = exchange.tried
         guard exchange.machine.canLeave, let backend = exchange.backend, exchange.tried.insert(backend) else {

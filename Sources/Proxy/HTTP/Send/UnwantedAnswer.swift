@@ -2,20 +2,22 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// The rest of an answer that is thrown away, since another backend is asked instead.
+/// Drains the body of a discarded response.
 ///
-/// If little is left it is read to its end, so that the connection can be reused: opening another costs more than some bytes.
+/// Reading a small body to its end is cheaper than opening a new connection.
 final class UnwantedAnswer {
-    /// The most bytes of a body that are read for that; error pages are smaller.
+    /// The largest body that is drained.
+    ///
+    /// Error pages are usually smaller.
     private static let sizeMax: UInt64 = 65_536
-    /// Nanoseconds that it may take.
+    /// The drain timeout in nanoseconds.
     static let time: UInt64 = 5_000_000_000
 
     private var body: BodyReader
     /// An incomplete line between two chunks.
     private var tail = ByteBuffer()
 
-    /// Nil for an answer after which the connection cannot be kept, or that is too long.
+    /// Returns nil if the connection is not keep-alive or the body is too large.
     init?(_ head: ResponseHead) {
         guard head.keepAlive else { return nil }
         self.body = BodyReader(head.framing)
@@ -24,7 +26,9 @@ final class UnwantedAnswer {
 
     var isComplete: Bool { self.body.isComplete }
 
-    /// Reads on; false when it goes on for too long, is broken, or something else follows.
+    /// Discards more of the body.
+    ///
+    /// Returns false if it is too large, malformed or followed by extra bytes.
     func read(_ bytes: ByteBuffer) -> Bool {
         var bytes = bytes
         self.tail.writeBuffer(&bytes)

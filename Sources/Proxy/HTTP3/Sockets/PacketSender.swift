@@ -1,15 +1,15 @@
 import EventLoops
 import Multiplexing
 
-/// Gathers the QUIC packets of one iteration of an event loop, and sends them with one system call.
+/// Batches the QUIC packets of one event loop iteration into one system call.
 ///
-/// Packets of one size for one client go to the kernel as one, which splits them as late as it can (UDP GSO). Confined to its
-/// event loop.
+/// Equal-sized packets for one client are passed to the kernel as a single buffer (UDP GSO). Confined to its event
+/// loop.
 final class PacketSender: SocketSource {
-    /// What the kernel splits at most.
+    /// The kernel's limits for one GSO buffer.
     private static let runMax = (bytes: 65_000, packets: 64)
 
-    /// Packets that go to the kernel as one.
+    /// Packets that share one GSO buffer.
     private struct Run {
         let slot: Int
         let memory: UnsafeMutableRawPointer
@@ -27,9 +27,9 @@ final class PacketSender: SocketSource {
         }
     }
 
-    /// Where the next packet is written.
+    /// Scratch space for the next packet.
     let room = UnsafeMutableRawPointer.allocate(byteCount: QUICPacket.sizeMax, alignment: 16)
-    /// Not the one that receives: its slots are in use while packets are answered.
+    /// Separate from the receive batch, whose slots are in use while replies are written.
     private let batch = DatagramBatch()
     private unowned(unsafe) let loop: SocketLoop
     private var run: Run?
@@ -38,7 +38,7 @@ final class PacketSender: SocketSource {
 
     deinit { self.room.deallocate() }
 
-    /// Queues the packet in ``room``; `congestion`: The ECN field for its IP header.
+    /// Queues the packet in ``buffer`` with the given ECN bits.
     func send(_ count: Int, to path: DatagramPath, congestion: UInt8, by outlet: DatagramOutlet) {
         if self.run == nil { self.loop.keepForThisTurn(self) }
         var run: Run

@@ -5,13 +5,15 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// Receives the packets of one port of HTTP/3 on the event loops, and keeps track of which slots take new connections.
+/// Starts the endpoints of one HTTP/3 port, and tracks which slots accept new connections.
 ///
-/// Confined to the event loop of the listener's first entrance, except where a comment says otherwise.
+/// Confined to the event loop of the listener's first dispatcher, unless noted otherwise.
 final class QUICAcceptor: @unchecked Sendable {
-    /// The time between two looks at the slots of other instances: so long new connections may go to one that has died.
+    /// How often other instances' slots are checked.
+    ///
+    /// New connections may go to a dead instance for this long.
     private static let reviewPause = TimeAmount.milliseconds(100)
-    /// Clients of TCP that were told of the port, of whom one should have come.
+    /// The number of TCP clients sent `Alt-Svc` after which the absence of QUIC packets causes a warning.
     private static let toldMax: UInt64 = 1_000
 
     private let sockets: QUICSockets
@@ -38,9 +40,11 @@ final class QUICAcceptor: @unchecked Sendable {
         self.logger = logger
     }
 
-    /// Claims a slot for each event loop, as far as there are any, and begins to receive; from any thread.
+    /// Claims a slot per event loop, if available, and starts receiving.
     ///
-    /// `accepting`: Whether this instance takes new connections from shared sockets.
+    /// Callable from any thread.
+    ///
+    /// `accepting` says whether this instance accepts new connections on shared sockets.
     static func start(
         _ sockets: QUICSockets,
         entrances: [Entrance],
@@ -68,7 +72,7 @@ final class QUICAcceptor: @unchecked Sendable {
         self.handshakesBefore = self.entrance.listener.metrics.handshakes
         if self.endpoints.isEmpty {
             self.warn(
-                "other instances have all UDP sockets of HTTP/3; add lines with ListenDatagram= to the socket unit"
+                "other instances own all HTTP/3 sockets; add ListenDatagram= lines to the socket unit"
             )
         }
         self.reviewAgainAndAgain()
@@ -80,7 +84,7 @@ final class QUICAcceptor: @unchecked Sendable {
         self.review(accepting: !self.sockets.isInherited || self.accepting.takesPart(at: worker.now))
         let told = (self.entrance.listener.metrics.handshakes &- self.handshakesBefore) &* UInt64(worker.loopCount)
         if told >= Self.toldMax, !self.sockets.hasPackets.load(ordering: .relaxed) {
-            self.warn("no client has come by HTTP/3, though many were told of it; let UDP through firewalls and fronts")
+            self.warn("HTTP/3 is advertised but no packets arrive; allow UDP in firewalls and load balancers")
         }
         let pause = self.sockets.isInherited ? Self.reviewPause : .seconds(1)
         worker.eventLoop.scheduleTask(in: pause) { [weak self] in self?.reviewAgainAndAgain() }
@@ -90,14 +94,13 @@ final class QUICAcceptor: @unchecked Sendable {
         let review = self.sockets.review(self.endpoints.map(\.slot), accepting: accepting)
         if review.isRefused {
             self.warn(
-                "the kernel cannot choose sockets by connection IDs; a client whose address changes loses its connection"
+                "the kernel cannot steer packets by connection ID; QUIC connection migration will fail"
             )
         }
         guard let first = self.endpoints.first else { return }
         first.care(for: review.caretaker == first.slot ? review.free : [])
     }
 
-    /// Tells the log, once.
     private func warn(_ text: String) {
         guard self.warnings.insert(text).inserted else { return }
         let address = Endpoint(self.sockets.address).text
@@ -107,7 +110,9 @@ final class QUICAcceptor: @unchecked Sendable {
         )
     }
 
-    /// Leaves new connections to other instances, and ends the others in order; from any thread.
+    /// Leaves new connections to other instances and drains the existing ones.
+    ///
+    /// Callable from any thread.
     func close() async {
         try? await self.entrance.worker.eventLoop.submit {
             self.isClosed = true

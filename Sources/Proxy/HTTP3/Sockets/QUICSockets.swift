@@ -6,20 +6,24 @@ import NIOCore
 import Synchronization
 import Systemd
 
-/// The UDP sockets of one port of HTTP/3, and who reads which; a socket's place among them is its slot.
+/// The UDP sockets of one HTTP/3 port and their ownership.
 ///
-/// Each slot belongs to one event loop. A node opens one for each of its loops. Where systemd holds them for all instances of a host,
-/// an instance claims slots by locks on the first socket (fcntl(2)). The kernel releases these when the process ends, however it
-/// ends: so a slot without a lock has no living connections.
+/// A socket's index is its slot.
 ///
-/// A process loses such locks when it closes any descriptor of the socket, so inherited ones are neither duplicated nor closed.
+/// Each slot belongs to one event loop, and a node opens one per loop. If systemd holds the sockets for all instances
+/// of a host, an instance claims slots with fcntl(2) locks on the first socket. The kernel releases them whenever the
+/// process exits, so an unlocked slot has no live connections.
+///
+/// Closing any descriptor of a socket drops the process's locks, so inherited sockets are never duplicated or closed.
 final class QUICSockets: Sendable {
-    /// What fits into a connection ID.
+    /// The number of slots that a connection ID can encode.
     static let slotsMax = 256
     /// The most slots that one instance claims.
     private static let claimMax = 16
 
-    /// What a lock says of a slot; the number is the first of the bytes that are locked for it.
+    /// The meaning of a lock.
+    ///
+    /// The raw value is the byte offset for slot 0.
     private enum Mark: Int {
         case owned = 0
         case accepting = 256
@@ -28,11 +32,11 @@ final class QUICSockets: Sendable {
     private struct State {
         /// The bytes that this process has locked, which the kernel does not report to it.
         var marks: Set<Int> = []
-        /// The slots that it last told the kernel to give new connections to.
+        /// The slots that this process last steered new connections to.
         var steered: [Int]?
     }
 
-    /// By slot.
+    /// The sockets, indexed by slot.
     let descriptors: [CInt]
     let address: SocketAddress
     let isInherited: Bool
@@ -47,13 +51,15 @@ final class QUICSockets: Sendable {
     }
 
     deinit {
-        // All together, since the slot of a socket that is closed would go to the last one.
+        // Close them together, since the kernel moves the last socket into a closed socket's slot.
         if !self.isInherited { for socket in self.descriptors { close(socket) } }
     }
 
-    /// Opens a port that nobody else has; throws ``ListeningSocket/Failure``.
+    /// Opens a port exclusively.
+    ///
+    /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress, count: Int) throws -> QUICSockets {
-        // Sockets of another process would be among those that the kernel chooses from.
+        // Another process's sockets would join the `SO_REUSEPORT` group.
         try DatagramSocket.checkFree(address)
         var sockets: [CInt] = []
         do {
@@ -65,7 +71,7 @@ final class QUICSockets: Sendable {
         return QUICSockets(sockets, address: address, isInherited: false)
     }
 
-    /// The datagram sockets that systemd passed, by their names; those of one address come in the order in which they were bound.
+    /// Groups the datagram sockets inherited from systemd by name and address, in bind order.
     static func all(of inherited: [InheritedSocket]) -> [String: [QUICSockets]] {
         Dictionary(grouping: inherited.filter { $0.kind == .datagram }, by: \.name).mapValues { sockets in
             Dictionary(grouping: sockets.map(\.descriptor)) { ListeningSocket.boundAddress(of: $0) }
@@ -77,7 +83,9 @@ final class QUICSockets: Sendable {
 
     // MARK: Slots
 
-    /// Takes up to so many slots; of those that instances share at most half of the free ones, so that the next gets some, too.
+    /// Claims up to `wanted` slots.
+    ///
+    /// With shared sockets it takes at most half the free ones, leaving some for others.
     func claim(_ wanted: Int) -> [Int] {
         self.state.withLockedValue { state in
             let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
@@ -90,30 +98,30 @@ final class QUICSockets: Sendable {
         }
     }
 
-    /// Gives back a slot that has no connections any more.
+    /// Releases a slot that has no more connections.
     func release(_ slot: Int) { self.state.withLockedValue { _ = self.set(.owned, slot, to: false, &$0) } }
 
-    /// Whether no process has a slot at this moment.
+    /// Whether no process currently owns the slot.
     func isFree(_ slot: Int) -> Bool {
         self.descriptors.indices.contains(slot) && self.state.withLockedValue { !self.has(.owned, slot, $0) }
     }
 
-    /// What a look at all slots has found.
+    /// A snapshot of slot ownership.
     struct Review {
         /// The lowest slot that takes new connections; its owner reads the free ones.
         let caretaker: Int?
         let free: [Int]
-        /// Whether the kernel has refused the program that chooses a packet's socket.
+        /// Whether the kernel rejected the steering program.
         let isRefused: Bool
     }
 
-    /// Says whether some slots of this node take new connections, and tells the kernel of all that do now, whoever has them.
+    /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
     func review(_ slots: [Int], accepting: Bool) -> Review {
         self.state.withLockedValue { state in
             for slot in slots { _ = self.set(.accepting, slot, to: accepting, &state) }
             let free = self.descriptors.indices.filter { !self.has(.owned, $0, state) }
             let taking = self.descriptors.indices.filter { !free.contains($0) && self.has(.accepting, $0, state) }
-            // While nobody takes them, new connections wait in a free socket for the next instance.
+            // If no slot is accepting, new connections queue on a free socket for the next instance.
             let steered = taking.isEmpty ? Array(free.prefix(1)) : taking
             // Instances that share the sockets overwrite one another's program, so one of them sets it each time.
             let isDue = steered != state.steered || taking.first.map(slots.contains) == true && self.isInherited
@@ -129,7 +137,7 @@ final class QUICSockets: Sendable {
         if state.marks.contains(mark.rawValue + slot) { return true }
         guard self.isInherited else { return false }
         var lock = Self.lock(F_WRLCK, on: mark.rawValue + slot)
-        // In doubt somebody has it.
+        // Treat an error as locked.
         return fcntl(self.descriptors[0], F_GETLK, &lock) != 0 || lock.l_type != Int16(F_UNLCK)
     }
 

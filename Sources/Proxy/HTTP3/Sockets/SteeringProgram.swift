@@ -2,17 +2,21 @@ import CLinux
 import Glibc
 import Multiplexing
 
-/// A classic BPF program by which the kernel chooses among the sockets of a port (socket(7), `SO_ATTACH_REUSEPORT_CBPF`).
+/// A classic BPF program that selects among a port's sockets (socket(7), `SO_ATTACH_REUSEPORT_CBPF`).
 ///
-/// A packet with an ID that a node has issued goes to the slot in that ID. Any other begins a connection, and goes to one of the slots
-/// that take new ones, chosen by the ID that its client made up: so all datagrams of one ClientHello stay together.
+/// A packet with a server-issued connection ID goes to the slot encoded in it. Any other packet starts a connection and
+/// goes to an accepting slot chosen by the client's ID, so all datagrams of one ClientHello stay together.
 struct SteeringProgram {
-    /// Where the ID begins in packets with a short header and with a long one, which has the ID's length before it.
+    /// The connection ID's offset in short and long headers.
+    ///
+    /// In a long header, its length precedes it.
     private static let idPlaces = (short: 1, long: 6)
 
     private var steps: [clinux_filter_step] = []
 
-    /// `slots`: Those that take new connections; without any, the kernel chooses by the client's address.
+    /// Steers new connections to `slots`.
+    ///
+    /// If that is empty, the kernel hashes the client's address.
     init(newConnectionsTo slots: [Int]) {
         let (original, copy) = ConnectionID.checkPlaces
         let long = Self.idPlaces.long
@@ -35,7 +39,7 @@ struct SteeringProgram {
         self.add(CLINUX_KEEP, Int(UInt32.max))
     }
 
-    /// Five steps.
+    /// Emits five instructions that return the slot encoded in a connection ID.
     private mutating func returnSlot(ofIDAt place: Int) {
         self.add(CLINUX_LOAD_BYTE, place + ConnectionID.slotPlaces.mask)
         self.add(CLINUX_PUT_ASIDE)
@@ -44,7 +48,9 @@ struct SteeringProgram {
         self.add(CLINUX_RETURN)
     }
 
-    /// `ifTrue`, `ifFalse`: Steps that a comparison skips.
+    /// Appends an instruction.
+    ///
+    /// `ifTrue` and `ifFalse` are jump offsets.
     private mutating func add(_ code: CInt, _ value: Int = 0, ifTrue: UInt8 = 0, ifFalse: UInt8 = 0) {
         self.steps.append(
             clinux_filter_step(
@@ -56,7 +62,7 @@ struct SteeringProgram {
         )
     }
 
-    /// Puts it in force for all sockets of the port that this one has; false when the kernel refuses that.
+    /// Attaches the program to the socket's `SO_REUSEPORT` group, and returns whether that succeeded.
     func attach(to socket: CInt) -> Bool {
         var steps = self.steps
         return steps.withUnsafeMutableBufferPointer { steps in

@@ -3,38 +3,39 @@ import EventLoops
 import HTTPWire
 import NIOCore
 
-/// The body of one answer while it is being compressed.
+/// The state of a response body that is being compressed.
 ///
-/// What a backend has sent is flushed to the client as soon as the backend pauses. While some of it waits for a later iteration
-/// of the event loop, no more is read from the backend. Confined to its event loop.
+/// Output is flushed to the client whenever the backend pauses. Reads from the backend stop while input is queued for a
+/// later event loop iteration. Confined to its event loop.
 final class CompressedBody {
-    /// Bytes of a stored result that are written in one iteration of the event loop.
+    /// The maximum number of cached bytes written per event loop iteration.
     static let storedPartMax = 65_536
 
     /// Nil until there is something to compress.
     private var encoder: (any BodyEncoder)?
-    /// Whether the lane counts an encoder for it; a body that has given that up is compressed in one call.
+    /// Whether encoder memory is reserved.
+    ///
+    /// A body without a reservation is compressed in one call.
     private var isReserved = true
     private let kind: CompressionLane.Kind
     private let lane: CompressionLane
-    /// The exchange whose answer it is; nil once that is over.
+    /// Nil once the exchange has ended.
     private var exchange: Exchange?
-    /// What was not compressed so far.
     private var waiting: [ByteBuffer] = []
-    /// Nil for an answer that is not expected to come again.
+    /// Nil if the response is not expected to repeat.
     private var repeated: RepeatedBody?
-    /// What is still to be sent of a stored result; nil where the encoder makes the result.
+    /// The unsent part of a cache hit, or nil if the encoder produces the output.
     private var storedRest: ByteBuffer?
-    /// Whether the encoder may keep some of what it was given.
+    /// Whether the encoder may have buffered input.
     private var isHeldBack = false
-    /// Whether the backend has ended its connection, which may be the only sign that the body is complete.
+    /// Whether the backend has closed the connection, which ends a close-delimited body.
     private var isInputOver = false
     private(set) var isWritten = false
     var isQueued = false
 
-    /// A body in the coding that its client wants; nil where the event loop compresses too much already.
+    /// Returns nil if the event loop's encoder memory is exhausted.
     ///
-    /// `key`: See ``StoredBodies``; nil for a body that is not to be stored.
+    /// `key` is the ``StoredBodies`` key, or nil to bypass the cache.
     init?(of exchange: Exchange, _ kind: CompressionLane.Kind, key: Int?, in lane: CompressionLane) {
         guard lane.reserve(kind) else { return nil }
         self.kind = kind
@@ -43,7 +44,7 @@ final class CompressedBody {
         self.repeated = key.flatMap { RepeatedBody(key: $0, in: lane.stored) }
     }
 
-    /// The exchange is over, whatever became of the answer.
+    /// Releases all resources when the exchange ends.
     func end() {
         guard self.exchange != nil else { return }
         self.exchange = nil
@@ -58,19 +59,19 @@ final class CompressedBody {
         if let encoder = self.encoder.take() { self.lane.giveBack(encoder, self.kind) }
     }
 
-    /// Whether there is work left, so that the backend has to wait, and the exchange cannot end.
+    /// Whether work remains, which pauses the backend and keeps the exchange open.
     var isBusy: Bool { !self.waiting.isEmpty || (self.isComplete && !self.isWritten) }
 
     private var isComplete: Bool { self.isInputOver || self.exchange?.answerBody.isComplete == true }
 
     // MARK: Input
 
-    /// Takes a piece of the payload.
+    /// Queues a body chunk for compression.
     func add(_ piece: ByteBuffer) {
         if self.repeated?.add(piece, waiting: &self.waiting) == nil { self.waiting.append(piece) }
     }
 
-    /// Compresses what is there, as far as this iteration of the event loop allows; the rest follows in later ones.
+    /// Compresses as much queued input as this event loop iteration's budget allows.
     func work(into output: inout ByteBuffer) {
         guard !self.isWritten else { return }
         if self.isComplete, self.storedRest == nil { self.storedRest = self.repeated?.result(waiting: &self.waiting) }
@@ -84,7 +85,7 @@ final class CompressedBody {
                 return
             }
             if piece.readableBytes > 0 { self.waiting[0] = piece } else { self.waiting.removeFirst() }
-            // An encoder that is told of the end with the last bytes need not copy them into its window.
+            // Signaling the end with the last bytes saves the encoder from copying them into its window.
             isEnded = self.waiting.isEmpty && self.isComplete
             self.write(part, isEnded ? .end : .more, to: &output)
             self.lane.spend(part.readableBytes, by: self.kind)
@@ -94,10 +95,10 @@ final class CompressedBody {
         self.writeEnd(to: &output)
     }
 
-    /// Waits for a later iteration.
+    /// Queues the body for a later iteration.
     ///
-    /// A small body that is all there needs an encoder only for one call, so it leaves its reservation to others. Otherwise a few
-    /// hundred clients would use up the memory for encoders just by waiting, and further answers would not be compressed.
+    /// A small, complete body needs an encoder for only one call, so it releases its reservation. Otherwise a few
+    /// hundred waiting clients would exhaust the encoder memory and disable compression for other responses.
     private func awaitTurn() {
         if self.isReserved, self.encoder == nil, self.isComplete,
             self.waiting.reduce(0, { $0 + $1.readableBytes }) <= self.kind.bytesInTurn
@@ -107,7 +108,7 @@ final class CompressedBody {
         self.lane.enqueue(self)
     }
 
-    /// Writes the next part of a stored result: a client that does not read must not get all of it queued.
+    /// Writes the next chunk of a cache hit, so that a slow client does not get all of it queued at once.
     private func writeStored(to output: inout ByteBuffer) {
         let rest = self.storedRest?.readableBytes ?? 0
         guard let part = self.storedRest?.readSlice(length: min(rest, Self.storedPartMax)) else { return }
@@ -118,11 +119,11 @@ final class CompressedBody {
     private func writeEnd(to output: inout ByteBuffer) {
         output.writeImmutableBuffer(BodyReader.lastChunk)
         self.isWritten = true
-        // The next answer of this round takes the same encoder, before this one is sent.
+        // Release now, so the next response in this round can reuse the encoder.
         self.releaseEncoder()
     }
 
-    /// The backend pauses: flushes all that it has sent to the client.
+    /// Flushes the encoder to the client when the backend has no more data for now.
     func backendPaused() {
         var output = ByteBuffer()
         self.flush(into: &output)
@@ -134,10 +135,10 @@ final class CompressedBody {
         self.write(ByteBuffer(), .flush, to: &output)
     }
 
-    /// Nothing follows what was added.
+    /// Marks the end of the input.
     func inputEnded() { self.isInputOver = true }
 
-    /// The backend has ended its connection, either to mark the answer's end or after the whole answer.
+    /// Handles a backend close that delimits or follows the complete response.
     func backendEnded() {
         self.isInputOver = true
         self.lane.enqueue(self)
@@ -178,12 +179,12 @@ final class CompressedBody {
 
     // MARK: Later iterations
 
-    /// The client can take bytes again.
+    /// Resumes compression when the client becomes writable.
     func clientResumed() { if self.isBusy { self.lane.enqueue(self) } }
 
     /// Compresses more of the body and queues it for the client; returns whether ``send()`` has to follow.
     func resume() -> Bool {
-        // While the client takes no bytes nothing is done; ``clientResumed()`` is called when it does again.
+        // ``clientResumed()`` requeues the body once the client is writable.
         guard let exchange = self.exchange, exchange.connection.isWritable else { return false }
         var output = exchange.worker.answerBuffers.take()
         self.work(into: &output)
@@ -193,7 +194,7 @@ final class CompressedBody {
         return true
     }
 
-    /// Sends what ``resume()`` has written; afterwards the exchange may be over.
+    /// Flushes the output of ``resume()``, which may finish the exchange.
     func send() {
         guard let exchange = self.exchange else { return }
         let now = exchange.worker.now

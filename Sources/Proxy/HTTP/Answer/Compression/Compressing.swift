@@ -4,12 +4,12 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The compression of backends' answers.
+/// Decides whether and how responses are compressed.
 enum Compressing {
-    /// Decides whether to compress an answer whose head was just written behind `start`, and adapts that head.
+    /// Decides whether to compress the response whose head was just written at `start`, and adjusts that head.
     static func begin(_ exchange: Exchange, _ rules: AnswerRules, _ output: inout ByteBuffer, from start: Int) {
         guard let compression = rules.compression else { return }
-        // The head is read in place: while a slice shared the buffer, the write below would copy the whole buffer.
+        // Read the head in place: a slice would make the write below copy the whole buffer.
         let verdict = output.withUnsafeReadableBytes { [offset = start - output.readerIndex] bytes in
             let head = UnsafeRawBufferPointer(rebasing: bytes[offset...])
             return self.decide(exchange, head, by: compression, level: rules.compressionLevel)
@@ -22,7 +22,7 @@ enum Compressing {
         }
     }
 
-    /// Finds what becomes of an answer, and starts compressing its body where that is wanted.
+    /// Applies the compression rules, and starts the encoder if needed.
     private static func decide(
         _ exchange: Exchange,
         _ head: UnsafeRawBufferPointer,
@@ -38,7 +38,7 @@ enum Compressing {
         return self.beginBody(of: exchange, head, level: level) ? wanted : verdict(nil)
     }
 
-    /// Gives the backend its own ETags in the place of those that its compressed answers got.
+    /// Maps the ETags of compressed responses in conditional headers back to the backend's original ETags.
     static func restoreTags(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
         let parser = exchange.parser
         guard parser.hasField(named: "if-none-match", in: raw) || parser.hasField(named: "if-match", in: raw),
@@ -49,16 +49,16 @@ enum Compressing {
         exchange.requestHead = ByteBuffer(bytes: restored)
     }
 
-    /// The tags that the client has named in If-None-Match.
+    /// Returns the client's `If-None-Match` value.
     private static func knownTags(of exchange: Exchange) -> [UInt8] {
         if let known = exchange.extras?.knownTags { return known }
         return exchange.requestHead?.withUnsafeReadableBytes { FieldLines.list(of: "if-none-match", in: $0) } ?? []
     }
 
-    /// Starts compressing the answer's body; false where there are too many encoders.
+    /// Starts compressing the body, or returns false if encoder memory is exhausted.
     private static func beginBody(of exchange: Exchange, _ head: UnsafeRawBufferPointer, level: Int) -> Bool {
         guard let coding = exchange.coding else { return false }
-        // An event stream lasts as long as its client stays, and there may be many, so their encoders must hold little memory.
+        // Server-sent event streams are long-lived and may be many, so they use low-memory encoders.
         let type = FieldLines(head).first { $0.isNamed("content-type") }
         let isSmall = type?.value.starts(with: "text/event-stream".utf8) == true
         let kind = CompressionLane.Kind(coding: coding, level: level, isSmall: isSmall)

@@ -2,47 +2,45 @@ import Encoders
 import HTTPWire
 import NIOCore
 
-/// The compression of one event loop, limited in each iteration, so that all other connections are served in between.
+/// Limits the compression work per event loop iteration, so that other connections are not starved.
 ///
 /// Confined to its event loop.
 final class CompressionLane {
-    /// Bytes that are compressed in one iteration at the quickest level, which takes most of a millisecond.
+    /// The budget per iteration at the fastest level, which takes almost a millisecond.
     ///
-    /// With fewer, the requests of the following answers go to backends one by one, and each wakes its backend.
+    /// With a smaller budget, subsequent requests reach the backends one at a time, each causing a wakeup.
     static let turnMax = 262_144
     /// The fewest bytes that are worth compressing in an iteration.
     private static let partMin = 4_096
-    /// The most memory for encoders; beyond that answers are not compressed.
+    /// The encoder memory limit, beyond which responses are sent uncompressed.
     private static let heldBytesMax = 64 << 20
-    /// Encoders that are kept for further answers.
     private static let spareMax = 8
 
     private let eventLoop: any EventLoop
-    /// What was compressed in this iteration, in bytes at the quickest level.
+    /// The budget used in this iteration, in bytes at the fastest level.
     private var spent = 0
-    /// Bodies that go on in later iterations, in their order.
+    /// The bodies queued for later iterations, oldest first.
     private var waiting: [CompressedBody] = []
     private var isRoundDue = false
     private(set) var spares: [(kind: Kind, encoder: any BodyEncoder)] = []
-    /// Memory of an encoder of each kind that was asked for.
+    /// The memory size of each encoder kind used so far.
     private var sizes: [Kind: Int] = [:]
-    /// Memory of the encoders that answers have, or may take.
+    /// The encoder memory reserved by responses in progress.
     private(set) var heldBytes = 0
-    /// What encoders write into.
+    /// The output buffer shared by all encoders.
     var scratch = ByteBuffer()
     let stored = StoredBodies()
 
-    /// What tells encoders apart.
+    /// The settings that must match for an encoder to be reused.
     struct Kind: Hashable {
         let coding: ContentCoding
         let level: Int
-        /// Whether it holds little memory; see ``BodyEncoder``.
+        /// Whether the encoder uses little memory; see ``BodyEncoder``.
         let isSmall: Bool
 
-        /// How much more a byte costs than at the quickest level.
+        /// The CPU cost per byte relative to the fastest level.
         var cost: Int { self.level < 3 && !self.isSmall ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24 }
 
-        /// The bytes that use up one iteration.
         var bytesInTurn: Int { CompressionLane.turnMax / self.cost }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
@@ -54,7 +52,9 @@ final class CompressionLane {
 
     // MARK: Encoders
 
-    /// Counts an encoder for an answer until ``release(_:)``; false where there are too many.
+    /// Reserves memory for an encoder until ``release(_:)``.
+    ///
+    /// Returns false at the memory limit.
     func reserve(_ kind: Kind) -> Bool {
         guard self.heldBytes < Self.heldBytesMax else { return false }
         if self.sizes[kind] == nil, let first = kind.makeEncoder() {
@@ -66,21 +66,23 @@ final class CompressionLane {
         return true
     }
 
-    /// An answer will not keep an encoder from one iteration to the next any more.
+    /// Releases a reservation.
     func release(_ kind: Kind) { self.heldBytes -= self.sizes[kind] ?? 0 }
 
-    /// An encoder for an answer that has reserved one, or that gives it back in the same call.
+    /// Returns an encoder.
     ///
-    /// Answers take it only when their turn comes, so that those that wait share a few, which stay in the CPU's cache.
+    /// The caller must have a reservation, or recycle the encoder immediately.
+    ///
+    /// Responses take one only when they run, so queued responses share a few encoders, which stay in the CPU cache.
     func take(_ kind: Kind) -> any BodyEncoder {
         if let index = self.spares.lastIndex(where: { $0.kind == kind }) {
             return self.spares.remove(at: index).encoder
         }
-        guard let encoder = kind.makeEncoder() else { preconditionFailure("there is no memory for an encoder") }
+        guard let encoder = kind.makeEncoder() else { preconditionFailure("out of memory allocating an encoder") }
         return encoder
     }
 
-    /// An answer is compressed or has ended, and another may have its encoder.
+    /// Resets an encoder and keeps it for reuse.
     func giveBack(_ encoder: any BodyEncoder, _ kind: Kind) {
         if encoder.begin() { self.keep(encoder, kind) }
     }
@@ -92,19 +94,19 @@ final class CompressionLane {
 
     // MARK: Iterations
 
-    /// Bytes that may still be compressed in this iteration; 0 where that is not worth while.
+    /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
     func room(for kind: Kind) -> Int {
         let room = (Self.turnMax - self.spent) / kind.cost
         return room < min(Self.partMin, kind.bytesInTurn) ? 0 : room
     }
 
-    /// Takes note of what was compressed.
+    /// Charges compressed bytes to this iteration's budget.
     func spend(_ bytes: Int, by kind: Kind) {
         self.spent += bytes * kind.cost
         self.expectRound()
     }
 
-    /// Lets a body go on in a later iteration.
+    /// Queues a body for a later iteration.
     func enqueue(_ body: CompressedBody) {
         guard !body.isQueued else { return }
         body.isQueued = true
@@ -134,7 +136,7 @@ final class CompressionLane {
             body.isQueued = false
             if body.resume() { written.append(body) }
         }
-        // With a compression between two sends, a receiver would go to sleep and have to be woken for each.
+        // Send in one burst: compressing between sends would let the receiver sleep and need a wakeup for each.
         for body in written { body.send() }
         if !self.waiting.isEmpty { self.expectRound() }
     }

@@ -1,23 +1,22 @@
 import HTTPWire
 import NIOCore
 
-/// The bodies that one event loop has compressed more than once, each with the result.
+/// A per-event-loop cache of compressed output for bodies that repeat.
 ///
-/// A key only says which body to compare an answer with. The result serves no answer but one that has the same bytes.
-/// Confined to its event loop.
+/// The key only selects a candidate. Cached output is used only if the response is byte-for-byte identical. Confined to
+/// its event loop.
 final class StoredBodies {
-    /// The longest body that is stored.
     static let bodySizeMax = 1 << 20
-    /// Bytes of all bodies and results.
+    /// The limit on the total size of uncompressed and compressed bodies.
     static let heldBytesMax = 8 << 20
-    /// The most bodies, and the most keys that are remembered as having come once.
+    /// The limit on cached bodies, and on keys remembered as seen once.
     private static let countMax = 1_024
-    /// Bodies that are copied at a time in order to be stored.
+    /// The maximum number of bodies being recorded concurrently.
     private static let recordingsMax = 4
 
     final class Body {
         var plain = ByteBuffer()
-        /// Without the framing of chunks.
+        /// The compressed body, without chunked framing.
         var encoded = ByteBuffer()
         fileprivate var lastUse = 0
 
@@ -25,15 +24,18 @@ final class StoredBodies {
     }
 
     private var bodies: [Int: Body] = [:]
-    /// Most answers never come again, so only the second one with a key is copied.
+    /// Keys seen once.
+    ///
+    /// Most responses never repeat, so only the second occurrence is recorded.
     private var seen: Set<Int> = []
     private var recordings: Set<Int> = []
     private var uses = 0
     private(set) var heldBytes = 0
 
-    /// The key of an answer; nil where its head does not say that it may come again.
+    /// Returns a response's cache key, or nil if it has neither `ETag` nor `Last-Modified`.
     ///
-    /// `pool`: Its name. The time of an answer shows whether it begins like a stored one, which other pools must not find out.
+    /// The key includes the pool name: timing reveals whether a response starts like a cached one, which must not leak
+    /// to other pools.
     static func key(of head: UnsafeRawBufferPointer, from pool: String?, kind: CompressionLane.Kind) -> Int? {
         guard let version = FieldLines.list(of: "etag", in: head) ?? FieldLines.list(of: "last-modified", in: head)
         else { return nil }
@@ -45,7 +47,7 @@ final class StoredBodies {
         return hasher.finalize()
     }
 
-    /// The stored body, which counts as used now.
+    /// Returns the cached body and marks it as recently used.
     func body(at key: Int) -> Body? {
         guard let body = self.bodies[key] else { return nil }
         self.uses += 1
@@ -53,10 +55,11 @@ final class StoredBodies {
         return body
     }
 
-    /// An answer had other bytes than the stored body.
     func forget(_ key: Int) { self.heldBytes -= self.bodies.removeValue(forKey: key)?.heldBytes ?? 0 }
 
-    /// Whether an answer is to be copied; ``endRecording(of:as:)`` has to follow then.
+    /// Returns whether to record a response.
+    ///
+    /// If true, the caller must call ``endRecording(of:as:)``.
     func beginRecording(of key: Int) -> Bool {
         if self.seen.count >= Self.countMax { self.seen.removeAll(keepingCapacity: true) }
         guard !self.seen.insert(key).inserted, self.recordings.count < Self.recordingsMax else { return false }
@@ -64,7 +67,9 @@ final class StoredBodies {
         return self.recordings.insert(key).inserted
     }
 
-    /// Stores a body in the place of those that were used longest ago; nil for one that is incomplete or too long.
+    /// Caches a body, evicting the least recently used.
+    ///
+    /// Pass nil if it was incomplete or too large.
     func endRecording(of key: Int, as body: Body?) {
         self.recordings.remove(key)
         guard let body else { return }
@@ -80,10 +85,10 @@ final class StoredBodies {
     }
 }
 
-/// Compares one answer with a stored body, or copies it in order to store it.
+/// Compares a streaming response with a cached body, or records it for the cache.
 struct RepeatedBody {
     private enum State {
-        /// So many bytes have come, and all were the same as the stored ones.
+        /// The first `count` bytes match the cached body.
         case comparing(StoredBodies.Body, count: Int)
         case recording(StoredBodies.Body)
         case over
@@ -104,7 +109,7 @@ struct RepeatedBody {
         }
     }
 
-    /// Takes the next piece; what has to be compressed after all is added to `waiting`.
+    /// Processes the next chunk, appending any bytes that need compression to `waiting`.
     mutating func add(_ piece: ByteBuffer, waiting: inout [ByteBuffer]) {
         switch self.state {
         case .comparing(let body, let count):
@@ -124,7 +129,7 @@ struct RepeatedBody {
         waiting.append(piece)
     }
 
-    /// The answer is complete: returns the stored result if that is for its bytes, and else adds them to `waiting`.
+    /// Returns the cached output if the complete body matched; otherwise appends the withheld bytes to `waiting`.
     mutating func result(waiting: inout [ByteBuffer]) -> ByteBuffer? {
         if case .comparing(let body, let count) = self.state, count == body.plain.readableBytes { return body.encoded }
         self.stopComparing(waiting: &waiting)
@@ -138,12 +143,12 @@ struct RepeatedBody {
         self.state = .over
     }
 
-    /// Takes what the encoder has made.
+    /// Records encoder output.
     func note(encoded: ByteBuffer) {
         if case .recording(let body) = self.state { body.encoded.writeImmutableBuffer(encoded) }
     }
 
-    /// Nothing more comes; `isWhole`: Whether the encoder has ended the body.
+    /// Ends the recording, and caches the body if the encoder completed it.
     mutating func end(isWhole: Bool) {
         if case .recording(let body) = self.state { self.store.endRecording(of: self.key, as: isWhole ? body : nil) }
         self.state = .over
