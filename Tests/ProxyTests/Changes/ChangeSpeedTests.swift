@@ -10,10 +10,11 @@ import Testing
 @testable import ApusConfiguration
 @testable import Proxy
 
-/// Prints what it costs to give pools other backends; nothing is asserted of it, since hosts differ.
+/// Prints the cost of replacing pools' backends.
 ///
-/// Only a release build that runs nothing else says something:
-/// `swift test -c release -Xswiftc -enable-testing --filter ChangeSpeed`.
+/// Timings depend on the host, so nothing is asserted.
+///
+/// Only an isolated release run is meaningful: `swift test -c release -Xswiftc -enable-testing --filter ChangeSpeed`.
 @Suite(.serialized) struct ChangeSpeedTests {
     #if DEBUG
     private static let batches = 1
@@ -26,7 +27,7 @@ import Testing
     /// Pools that change at a time: 100 a second in batches four times a second.
     private static let batchSize = 25
 
-    /// A pool's backends, one of which is another in each generation.
+    /// Returns a pool's backends, one of which changes with each generation.
     private static func backends(_ pool: Int, generation: Int) -> [Pool.Backend] {
         (0..<Self.backendCount).map { number in
             let host = number == generation % Self.backendCount ? generation % 200 : 200

@@ -11,10 +11,9 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// What becomes of connections to backends when the list of their pool changes.
 @Suite("Connections while a pool's backends change", .timeLimit(.minutes(3)))
 struct ChangedConnectionTests {
-    @Test("those to backends that stay serve on, in whatever place of the list")
+    @Test("connections to remaining backends are reused, whatever their new index")
     func stay() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()]) { node in
@@ -27,13 +26,13 @@ struct ChangedConnectionTests {
                 #expect(try await client.get() == "one")
             }
             #expect(one.accepted == 1)
-            // A connection to a backend that leaves is of no use any more.
+            // Connections to a removed backend are not reused.
             #expect(two.accepted == 5)
             try await two.untilEnded(5)
         }
     }
 
-    @Test("one that comes free after a change is kept")
+    @Test("a connection that becomes idle after a change is pooled")
     func comesFree() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()]) { node in
@@ -49,7 +48,7 @@ struct ChangedConnectionTests {
         }
     }
 
-    @Test("a backend that leaves gets nothing new, and ends what it has")
+    @Test("a removed backend finishes its requests and gets no new ones")
     func leaves() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()]) { node in
@@ -68,7 +67,7 @@ struct ChangedConnectionTests {
         }
     }
 
-    @Test("a backend that comes back while it has work goes on counting that")
+    @Test("a re-added backend keeps its in-flight count")
     func returns() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()]) { node in
@@ -85,7 +84,7 @@ struct ChangedConnectionTests {
         }
     }
 
-    @Test("copies for a mirror go on over the same connection")
+    @Test("mirrored requests keep using the same connection")
     func mirrors() async throws {
         let (main, shadow) = (try await NamedServer("main"), try await NamedServer("shadow"))
         let other = try await NamedServer("other")
@@ -96,7 +95,7 @@ struct ChangedConnectionTests {
             for number in 1...4 {
                 #expect(try await client.get("/\(number)") == "main")
                 try await shadow.untilAsked("/\(number)")
-                // The copy's answer has to be read before the next one, or that gets a connection of its own.
+                // Wait for the mirror's response, or the next mirrored request opens a new connection.
                 while try await node.supervise({ $0.roster.backends[0].load.inFlight }) > 0 { await Task.yield() }
                 var idle = other.backend()
                 idle.weight = 0
@@ -106,7 +105,7 @@ struct ChangedConnectionTests {
         }
     }
 
-    @Test("an address that a backend leaves serves no more requests, and the other backends' connections stay")
+    @Test("a backend's old address gets no more requests, and other backends keep their connections")
     func moves() async throws {
         let old = try await NamedServer("old", host: "127.0.0.1")
         let new = try await NamedServer("new", host: "127.0.0.2", port: old.port)
@@ -126,7 +125,7 @@ struct ChangedConnectionTests {
         }
     }
 
-    @Test("whoever keeps the list hears of a backend that nobody reaches, once for many failures")
+    @Test("discovery is notified once about an unreachable backend, despite many failures")
     func failures() async throws {
         let told = NIOLockedValueBox<[String]>([])
         let dead = try ListeningSocket.open(.ip("127.0.0.1", port: 0))

@@ -11,12 +11,11 @@ import Testing
 @testable import Backends
 @testable import Proxy
 
-/// What is known of backends, and what operators decided about them, when the list of their pool changes.
-@Suite("Health and decisions while a pool's backends change", .timeLimit(.minutes(3)))
+@Suite("Health and overrides while a pool's backends change", .timeLimit(.minutes(3)))
 struct ChangedHealthTests {
     private let check = ", health_check: {path: /health, interval: 10m, timeout: 9m}"
 
-    @Test("one that comes is checked before it serves, and the checks of the others go on as they are")
+    @Test("a new backend is checked before it gets traffic, and other checks are unaffected")
     func checkedFirst() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let held = ", health_check: {path: /held, interval: 10m, timeout: 9m}"
@@ -36,13 +35,13 @@ struct ChangedHealthTests {
                 await node.change([one.backend("other"), one.backend()])
             }
             #expect(try await node.supervise { $0.backends[1].checker.map { ObjectIdentifier($0) } } == checker)
-            // One check of its own and one for each time that it came under another name.
+            // One initial check, plus one each time it was added under another name.
             try await one.untilAsked("/held", 2)
             #expect(try await node.report("127.0.0.1:\(one.port)")?.counts.checkSuccesses == 1)
         }
     }
 
-    @Test("where no other can serve, one that comes does so at once, and is checked at once")
+    @Test("a new backend gets traffic and a check immediately if no other is usable")
     func loneNewcomer() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let held = ", critical: true, health_check: {path: /held, interval: 10m, timeout: 9m}"
@@ -50,7 +49,7 @@ struct ChangedHealthTests {
         try await ChangingServer.run([one.backend()], keys: held) { node in
             await node.change([two.backend()])
             #expect(try await node.client().get() == "two")
-            // Nobody knows yet that it works.
+            // Its health is still unknown.
             #expect(node.server.criticalPoolsDown == ["main"])
             try await two.untilAsked("/held")
             two.release()
@@ -58,7 +57,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("what comes while the pool is in use ramps", arguments: [true, false])
+    @Test("a backend added to an active pool uses slow start", arguments: [true, false])
     func ramps(isChecked: Bool) async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", slow_start: {window: 1h}\(isChecked ? self.check : "")"
@@ -73,7 +72,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("a pool without backends answers that it has none, and is not ready")
+    @Test("an empty pool responds with an error and is not ready")
     func empty() async throws {
         let one = try await NamedServer("one")
         try await ChangingServer.run([], keys: ", critical: true") { node in
@@ -91,7 +90,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("no way to choose a backend minds that there is none", arguments: Pool.Algorithm.allCases)
+    @Test("every algorithm handles an empty pool", arguments: Pool.Algorithm.allCases)
     func emptyAlgorithms(algorithm: Pool.Algorithm) async throws {
         let one = try await NamedServer("one")
         let keys = """
@@ -108,7 +107,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("decisions that name an entry hold for all of its addresses, and what names one of them goes first")
+    @Test("an override on an entry applies to all its addresses, and one on an address takes precedence")
     func entries() async throws {
         func backend(_ port: Int) -> Pool.Backend {
             var backend = Sample.backend("127.0.0.1:\(port)", .ip("127.0.0.1", port: port))
@@ -128,7 +127,7 @@ struct ChangedHealthTests {
             #expect(try await node.report().backends.map(\.weight) == [7, 3])
             #expect(try await node.report().backends.map(\.state) == [.draining, .draining])
             #expect(try await node.report().backends.map(\.entry) == ["app:80", "app:80"])
-            // They hold for what comes, and for what comes back.
+            // Overrides also apply to new and re-added backends.
             await node.change([backend(3)])
             #expect(try await node.report().backends.map(\.weight) == [7])
             #expect(try await node.report().backends.map(\.state) == [.up])
@@ -138,7 +137,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("sums of a pool never fall, however often its backends change")
+    @Test("pool totals never decrease when backends change")
     func sums() async throws {
         let servers = [try await NamedServer("one"), try await NamedServer("two"), try await NamedServer("three")]
         try await ChangingServer.run([servers[0].backend()]) { node in
@@ -153,7 +152,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("the time of a backend's last success stays")
+    @Test("a backend's last success time survives a change")
     func lastSuccess() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()]) { node in
@@ -167,7 +166,7 @@ struct ChangedHealthTests {
         }
     }
 
-    @Test("failures that end on a list of before count for the backend that stays")
+    @Test("failures of requests from before a change count against a remaining backend")
     func ejection() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", passive_health: {consecutive_failures: 1, base_ejection: 1h, max_ejection: 1h}"

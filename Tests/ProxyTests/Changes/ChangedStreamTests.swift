@@ -11,10 +11,10 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// What lasts longer than a request, when the list of its pool changes.
+/// Long-lived connections and sessions across backend list changes.
 @Suite("Streams, sessions and HTTP/2 while a pool's backends change", .timeLimit(.minutes(3)))
 struct ChangedStreamTests {
-    @Test("streams go on at backends that stay and at those that leave")
+    @Test("TCP streams continue on remaining and removed backends")
     func streams() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend()], listener: ", protocol: tcp, pool: main") { node in
@@ -32,7 +32,7 @@ struct ChangedStreamTests {
         }
     }
 
-    @Test("those at a backend that left end when the pool's drain is over, and count on")
+    @Test("streams to a removed backend end at the drain deadline and stay in the totals")
     func deadline() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let listener = ", protocol: tcp, pool: main"
@@ -51,7 +51,7 @@ struct ChangedStreamTests {
         }
     }
 
-    @Test("sessions of UDP go on at backends that stay, and move away from those that leave")
+    @Test("UDP sessions stay on remaining backends and move off removed ones")
     func sessions() async throws {
         let (one, two) = (try await EchoingPeer("one"), try await EchoingPeer("two"))
         try await ChangingServer.run([one.backend], listener: ", protocol: udp, pool: main") { node in
@@ -66,7 +66,7 @@ struct ChangedStreamTests {
         }
     }
 
-    @Test("a connection of HTTP/2 keeps its streams, and gets more")
+    @Test("an HTTP/2 connection keeps its streams and accepts new ones")
     func frames() async throws {
         let (one, two) = (try await FramedServer("one"), try await NamedServer("two"))
         try await ChangingServer.run([one.backend], keys: ", protocol: h2") { node in
@@ -86,7 +86,7 @@ struct ChangedStreamTests {
     }
 }
 
-/// A socket of UDP: with a name it answers each datagram, without one it asks.
+/// A UDP socket that is an echo server if it has a name, and a client otherwise.
 private final class EchoingPeer: Sendable {
     private let channel: any Channel
     private let state = NIOLockedValueBox(State())
@@ -109,7 +109,7 @@ private final class EchoingPeer: Sendable {
 
     deinit { self.channel.close(promise: nil) }
 
-    /// How many sockets have asked.
+    /// The number of distinct senders.
     var portCount: Int { self.state.withLockedValue { $0.senders.count } }
 
     var backend: Pool.Backend {
@@ -156,7 +156,7 @@ private final class EchoingPeer: Sendable {
     }
 }
 
-/// A server of HTTP/2 without TLS that answers with its name; what it answers to `/held` waits.
+/// A cleartext HTTP/2 server that responds with its name, and delays responses to `/held`.
 private final class FramedServer: Sendable {
     private let channel: any Channel
     private let state = NIOLockedValueBox(State())
@@ -235,7 +235,7 @@ private final class FramedServer: Sendable {
 
         private var channel: (any Channel)?
 
-        /// Answers at once, or when that is released.
+        /// Responds immediately, or on release for `/held`.
         func answer(_ exchange: Exchange) {
             let answer: @Sendable () -> Void = {
                 exchange.respond("HTTP/1.1 200 OK\r\nContent-Length: \(self.name.utf8.count)\r\n\r\n", self.name)

@@ -15,9 +15,9 @@ struct ChangingServer: Sendable {
     let server: ProxyServer
     private let pool: Pool
 
-    /// Calls `body` with a server that has a listener `web` and begins with these backends.
+    /// Calls `body` with a server that has a listener `web` and these initial backends.
     ///
-    /// `keys`: Further keys of the pool, each after a comma. `more`: Further sections.
+    /// `keys` holds extra pool keys, each preceded by a comma. `more` holds extra sections.
     static func run(
         _ backends: [Pool.Backend],
         listener: String = "",
@@ -27,7 +27,7 @@ struct ChangingServer: Sendable {
         failedToConnect: @escaping ConnectFailures = { _, _ in },
         _ body: (ChangingServer) async throws -> Void
     ) async throws {
-        // On a busy machine a client may get the processor long after its connection was accepted.
+        // On a busy machine, a client may not run until long after its connection is accepted.
         let patient = ", pool: main, timeouts: {head: 10m, idle: 10m}"
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0"\(listener.isEmpty ? patient : listener)}}
@@ -83,7 +83,7 @@ struct ChangingServer: Sendable {
         return pool
     }
 
-    /// The report on one of its backends; nil when it has none of that name.
+    /// Returns the report for a backend, or nil if there is none of that name.
     func report(_ backend: String) async throws -> BackendReport? {
         try await self.report().backends.first { $0.name == backend }
     }

@@ -4,20 +4,22 @@ import NIOCore
 import NIOPosix
 import TestSupport
 
-/// A server of HTTP/1.1 that keeps its connections and answers with its name; answers to `/held` wait for ``release()``.
+/// A keep-alive HTTP/1.1 server that responds with its name.
+///
+/// Responses to `/held` wait for ``release()``.
 final class NamedServer: Sendable {
     let name: String
     private let channel: any Channel
     fileprivate let state = NIOLockedValueBox(State())
 
     fileprivate struct State {
-        /// Connections so far.
+        /// The number of accepted connections.
         var accepted = 0
-        /// Connections that have ended.
+        /// The number of closed connections.
         var ended = 0
-        /// Paths that were asked for.
+        /// The requested paths.
         var paths: [String] = []
-        /// Answers that wait.
+        /// The delayed responses.
         var held: [@Sendable () -> Void] = []
         var isHolding = true
         var waiters: [(isMet: @Sendable (State) -> Bool, promise: EventLoopPromise<Void>)] = []
@@ -41,10 +43,10 @@ final class NamedServer: Sendable {
     var port: Int { self.channel.localAddress?.port ?? 0 }
     var accepted: Int { self.state.withLockedValue { $0.accepted } }
 
-    /// How often a path was asked for.
+    /// Returns the number of requests for a path.
     func count(_ path: String) -> Int { self.state.withLockedValue { $0.paths.count { $0 == path } } }
 
-    /// Sends the waiting answers, and all later ones at once.
+    /// Sends the delayed responses, and stops delaying.
     func release() {
         let held = self.state.withLockedValue { state in
             state.isHolding = false
@@ -54,7 +56,7 @@ final class NamedServer: Sendable {
         for answer in held { answer() }
     }
 
-    /// Waits until a path was asked for this many times.
+    /// Waits until a path has been requested `count` times.
     func untilAsked(_ path: String, _ count: Int = 1) async throws {
         try await self.until { $0.paths.count { $0 == path } >= count }
     }
@@ -81,7 +83,7 @@ final class NamedServer: Sendable {
     }
 }
 
-/// Answers the requests of one connection.
+/// Responds to the requests on one connection.
 private final class NamedAnswers: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -133,11 +135,10 @@ private final class NamedAnswers: ChannelInboundHandler, @unchecked Sendable {
 }
 
 extension String {
-    /// Where a text is found first.
     fileprivate func range(of text: String) -> Range<String.Index>? { self.firstRange(of: text) }
 }
 
-/// A client that keeps its connection.
+/// A keep-alive HTTP/1.1 client.
 final class TextClient: Sendable {
     private let channel: any Channel
     private let answers: TextAnswers
@@ -155,7 +156,7 @@ final class TextClient: Sendable {
 
     deinit { self.channel.close(promise: nil) }
 
-    /// Sends a request; the future gets the whole answer.
+    /// Sends a request and returns a future for the whole response.
     func ask(_ path: String, fields: String = "") -> EventLoopFuture<String> {
         let promise = self.channel.eventLoop.makePromise(of: String.self)
         self.answers.await(promise)
@@ -164,19 +165,19 @@ final class TextClient: Sendable {
         return promise.futureResult
     }
 
-    /// The whole answer to a request.
+    /// Returns the whole response to a request.
     func answer(_ path: String = "/", fields: String = "") async throws -> String {
         try await self.ask(path, fields: fields).get()
     }
 
-    /// The body of the answer to a request.
+    /// Returns the response body for a GET request.
     func get(_ path: String = "/") async throws -> String {
         let answer = try await self.answer(path)
         return String(answer[(answer.range(of: "\r\n\r\n")?.upperBound ?? answer.startIndex)...])
     }
 }
 
-/// Splits a server's bytes into answers.
+/// Splits a server's bytes into responses.
 private final class TextAnswers: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 

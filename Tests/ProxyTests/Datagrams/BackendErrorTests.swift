@@ -5,7 +5,7 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// What the kernel tells of datagrams that do not reach a backend.
+/// Kernel error reporting for datagrams that do not reach a backend.
 @Suite struct BackendErrorTests {
     private func option(_ name: CInt, _ level: CInt, of socket: CInt) -> CInt {
         var (value, size) = (CInt(-1), socklen_t(MemoryLayout<CInt>.size))
@@ -13,7 +13,7 @@ import Testing
         return value
     }
 
-    /// Whether the kernel has something to tell of a socket's errors.
+    /// Whether the socket has a pending error.
     private func hasError(_ socket: CInt) -> Bool {
         var poll = pollfd(fd: socket, events: 0, revents: 0)
         return Glibc.poll(&poll, 1, 0) > 0 && Int32(poll.revents) & POLLERR != 0
@@ -33,7 +33,7 @@ import Testing
         let address = try #require(ListeningSocket.boundAddress(of: backend))
         let socket = try DatagramSocket.connect(to: address)
         defer { close(socket) }
-        // Longer than a packet of IPv4 has room for, and no longer than its length can say.
+        // Too large for an IPv4 packet, but within the 16-bit length limit.
         let datagram = [UInt8](repeating: 0, count: 65_530)
         #expect(send(socket, datagram, datagram.count, 0) < 0 && errno == EMSGSIZE)
         #expect(self.hasError(socket))

@@ -17,15 +17,15 @@ import Testing
             return
         }
         #expect(DatagramSocket.withdraw(gone.inlet))
-        // Too many for one call; each is refused, which is told when the next one is to leave.
+        // Too many segments for one call. Each is refused, which is reported on the next send.
         #expect(batch.forward(0, ReceivedDatagrams(bytes: 1_000, segmentSize: 1), to: gone.outlet) != ECONNREFUSED)
-        // Whatever leaves from the slot afterwards is whole.
+        // A later send from the slot includes all of its data.
         #expect(batch.forward(0, ReceivedDatagrams(bytes: 1_000, segmentSize: 500), to: backend.outlet) == 0)
         #expect(backend.next() + backend.next() == sent)
     }
 }
 
-/// A socket at a port that the kernel chose, and one that sends to it.
+/// A receiving socket on an ephemeral port, and a socket connected to it.
 private final class Way {
     let inlet: CInt
     let outlet: CInt

@@ -16,7 +16,7 @@ import Testing
     @Test func instances_answer_all_between_them_whoever_ends() async throws {
         let backend = try await self.socket(Echo())
         let address = try #require(backend.localAddress)
-        // What systemd holds while instances come and go.
+        // The socket that systemd holds while instances start and stop.
         let held = Glibc.socket(AF_INET, CInt(SOCK_DGRAM.rawValue), 0)
         defer { close(held) }
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
@@ -89,7 +89,7 @@ private final class Echo: ChannelInboundHandler, Sendable {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) { context.writeAndFlush(data, promise: nil) }
 }
 
-/// Tells what it hears.
+/// Reports the datagrams that it receives.
 private final class Ear: ChannelInboundHandler, Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 

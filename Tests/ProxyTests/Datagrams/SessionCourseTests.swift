@@ -12,7 +12,7 @@ import Testing
         #expect(course.missing == 3)
         course.backendSent(3)
         #expect(course.isOver)
-        // More than were promised.
+        // More responses than expected.
         course.backendSent(1)
         #expect(course.missing == 0)
     }
@@ -49,7 +49,7 @@ import Testing
         course.clientSent(1, now: 102 * second)
         #expect(!course.isBackendSilent(now: 102 * second))
         #expect(course.isBackendSilent(now: 103 * second))
-        // A pause of the client is no silence of the backend.
+        // An idle client does not make the backend silent.
         course.backendSent(1)
         #expect(!course.isBackendSilent(now: 200 * second))
         course.clientSent(1, now: 200 * second)

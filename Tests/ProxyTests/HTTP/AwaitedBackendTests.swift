@@ -6,8 +6,8 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// Requests that no backend can have, since all are down or refuse connections, as when the only one restarts.
-@Suite("Requests that wait for a backend to come back") struct AwaitedBackendTests {
+/// Requests for which all backends are down or refuse connections, such as while the only one restarts.
+@Suite("Requests that wait for a backend to recover") struct AwaitedBackendTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// A pool with one backend.
@@ -19,7 +19,7 @@ import Testing
         return try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
     }
 
-    /// Runs a script on such a pool; nothing may be left of it at the end.
+    /// Runs a script against that pool, and checks that nothing leaks.
     private func play(_ keys: String = "", _ script: (Stage) throws -> Void) throws {
         let stage = try Stage(Self.configuration(keys))
         try script(stage)
@@ -51,7 +51,7 @@ import Testing
         return count
     }
 
-    /// The backend accepts all connections and answers all requests.
+    /// Accepts all connections and responds to all requests.
     private func serve(_ stage: Stage) throws -> [String] {
         var (requests, backends): ([String], [Wire]) = ([], [])
         for _ in 0..<50 {
@@ -65,7 +65,7 @@ import Testing
         return requests
     }
 
-    @Test("all are answered once the only backend is back, and few connections are tried until then")
+    @Test("all requests succeed once the only backend recovers, with few connection attempts until then")
     func restart() throws {
         try self.play { stage in
             let clients = try (0..<20).map { try self.ask(stage, $0 % 2 == 0 ? "GET" : "POST", body: "") }
@@ -77,7 +77,7 @@ import Testing
         }
     }
 
-    @Test("a queue for the only backend loses nobody")
+    @Test("no queued request is lost while the only backend restarts")
     func queue() throws {
         try self.play(", max_connections: 1") { stage in
             let clients = try (0..<4).map { _ in try self.ask(stage) }
@@ -88,7 +88,7 @@ import Testing
         }
     }
 
-    @Test("a body waits too, and arrives whole")
+    @Test("a waiting request's body arrives intact")
     func body() throws {
         try self.play { stage in
             let client = try self.ask(stage, "POST", body: "0123456789")
@@ -99,7 +99,7 @@ import Testing
     }
 
     @Test(
-        "the error comes after 3 s, or after the time that is configured",
+        "the request fails after 3 s or the configured wait",
         arguments: [("", 3), (", retries: {wait: 1s}", 1)]
     )
     func inVain(keys: String, seconds: Int) throws {
@@ -113,7 +113,7 @@ import Testing
     }
 
     @Test(
-        "the error comes at once where nobody is to wait",
+        "the request fails immediately if waiting is disabled",
         arguments: [
             "retries: off", "retries: {attempts: 1}", "retries: {on: [503]}", "retries: {wait: 0s}",
             "queue: {limit: 0}",
@@ -127,7 +127,7 @@ import Testing
         }
     }
 
-    @Test("in an outage of more than 10 s the error comes at once, and the next outage is a new one")
+    @Test("requests fail immediately after 10 s of outage, and wait again in the next outage")
     func longOutage() throws {
         try self.play { stage in
             _ = try self.ask(stage)
@@ -148,7 +148,7 @@ import Testing
         }
     }
 
-    @Test("what a backend has seen is not sent again to the same one", arguments: ["GET", "POST"])
+    @Test("a request that reached a backend is not resent to it", arguments: ["GET", "POST"])
     func sent(method: String) throws {
         try self.play { stage in
             let client = try self.ask(stage, method)
@@ -160,7 +160,7 @@ import Testing
         }
     }
 
-    @Test("what waits for a pool without backends goes to the first that comes")
+    @Test("a request waiting on an empty pool goes to the first backend added")
     func noneListed() throws {
         try self.play { stage in
             let supervisor = stage.server.state.withLockedValue { $0.supervisors[0] }
@@ -178,7 +178,7 @@ import Testing
         }
     }
 
-    @Test("what waits goes on in the pool that a reload brings")
+    @Test("a waiting request moves to the reloaded pool")
     func reload() throws {
         try self.play { stage in
             let client = try self.ask(stage)
@@ -189,7 +189,7 @@ import Testing
         }
     }
 
-    @Test("who has gone waits no longer", arguments: [false, true])
+    @Test("a request stops waiting when its client disconnects", arguments: [false, true])
     func gone(isHalfClosed: Bool) throws {
         try self.play { stage in
             let client = try self.ask(stage)

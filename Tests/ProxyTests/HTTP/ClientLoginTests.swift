@@ -3,12 +3,12 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// Connections to backends that clients have logged in, on a clock that stands still until it is moved.
+/// Backend connections pinned by NTLM authentication, tested with a manual clock.
 @Suite struct ClientLoginTests {
     private static let login = "GET /a HTTP/1.1\r\nHost: a\r\nAuthorization: NTLM TlRM\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
-    /// A client that has sent a login, and the backend's connection that has it.
+    /// Sends an NTLM request, and returns the client and backend connections.
     private func logIn(_ stage: Stage) throws -> (client: Wire, backend: Wire) {
         let client = try stage.client()
         client.send(Self.login)
@@ -62,7 +62,7 @@ import Testing
         #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
         client.close()
         stage.settle()
-        // The rest of the unwanted answer, after which the connection could serve another.
+        // The rest of the discarded response, after which the connection would be reusable.
         first.send("sy")
         stage.settle()
         #expect(first.isClosed && second.isClosed)

@@ -27,7 +27,7 @@ import Testing
         return (client, try #require(try stage.accept()))
     }
 
-    /// The payload of the only answer that a client has, as far as it has come, and whether it is whole.
+    /// Returns the payload that a client has received so far, and whether it is complete.
     private func payload(_ client: Wire) throws -> (text: String, isWhole: Bool) {
         let end = try #require(client.text.firstRange(of: "\r\n\r\n")?.upperBound)
         let head = client.text[..<end]
@@ -115,7 +115,7 @@ import Testing
                 backend.send("\(Self.head)Content-Length: \(text.utf8.count)\r\n\r\n\(text)")
                 _ = backend.deliver()
             }
-            // More than one round has room for.
+            // More than fits in one round.
             #expect(stage.worker.exchangeCount > 10)
             pairs[12].client.close()
             stage.settle()
@@ -127,8 +127,8 @@ import Testing
 
     @Test func small_answers_that_wait_are_all_compressed_and_share_one_encoder() throws {
         try self.play { stage in
-            // The first one uses up the turn, so that the others wait for later rounds.
-            // With an encoder reserved for each, the memory for encoders would be used up before the last of them.
+            // The first response uses up the iteration's budget, so the others are queued. If each kept its
+            // reservation, encoder memory would run out.
             let sizes = [CompressionLane.turnMax] + Array(repeating: 3_000, count: 400)
             let pairs = try sizes.map { _ in try self.ask(stage) }
             for ((_, backend), size) in zip(pairs, sizes) {
@@ -140,7 +140,7 @@ import Testing
             for ((client, _), size) in zip(pairs, sizes) {
                 #expect(try self.payload(client) == (String(repeating: "x", count: size), true))
             }
-            // The end of a turn has split none of them, which would have needed a second encoder.
+            // No response was split across iterations, which would need a second encoder.
             #expect(stage.worker.compression.spares.count == 1 && stage.worker.compression.heldBytes == 0)
         }
     }
@@ -237,7 +237,9 @@ import Testing
         }
     }
 
-    /// What a client gets of an answer with an ETag that comes in two halves, and whether it got the first half at once.
+    /// Sends a response with an ETag in two halves.
+    ///
+    /// Returns the body and whether the first half arrived early.
     private func fetch(_ text: String, _ stage: Stage) throws -> (text: String, isEarly: Bool) {
         let (client, backend) = try self.ask(stage)
         backend.send("\(Self.head)ETag: \"a\"\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
@@ -252,7 +254,7 @@ import Testing
         return (payload.text, isEarly)
     }
 
-    @Test("an answer that comes again is not compressed again, and one with other bytes is", arguments: 0..<5)
+    @Test("a repeated response comes from the cache, and a changed one is compressed again", arguments: 0..<5)
     func repeated(change: Int) throws {
         try self.play { stage in
             let text = String(repeating: "words ", count: 500)
@@ -317,6 +319,6 @@ import Testing
 }
 
 extension String {
-    /// How often another text stands in it.
+    /// Counts the occurrences of a substring.
     fileprivate func components(of text: String) -> Int { self.ranges(of: text).count }
 }

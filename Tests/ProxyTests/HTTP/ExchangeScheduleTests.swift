@@ -8,10 +8,10 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// Exchanges under random schedules of what clients, backends, time and operators do.
+/// Runs exchanges under random schedules of client, backend, timer and operator events.
 ///
-/// Whatever happens: each place at a backend is given back once, no request gets two answers, none is lost while its client
-/// waits, and none reaches two backends unless it may.
+/// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
+/// and only retriable requests reach two backends.
 @Suite struct ExchangeScheduleTests {
     private static let pools = [
         "",
@@ -34,20 +34,20 @@ import Testing
         }
     }
 
-    /// One schedule with what it found wrong.
+    /// One random schedule and the violations that it found.
     private struct Schedule {
-        /// A client, and what it may expect.
+        /// A simulated client and its outstanding requests.
         struct Client {
             let wire: Wire
             /// Numbers of its requests, the oldest first.
             var requests: [Int] = []
-            /// What is left of the body of the last request.
+            /// The unsent body bytes of the last request.
             var bodyLeft = 0
-            /// Whether it has ended in some way itself.
+            /// Whether the client has closed or half-closed its connection.
             var hasLeft = false
         }
 
-        /// A backend's connection, and the requests that came by it.
+        /// A backend connection and the requests received on it.
         struct Backend {
             let wire: Wire
             var heads = 0
@@ -59,7 +59,7 @@ import Testing
         private var random: FastGenerator
         private var clients: [Client] = []
         private var backends: [Backend] = []
-        /// By request, whether two backends may have it, and how many had.
+        /// For each request, whether it may be repeated and how many backends received it.
         private var requests: [(mayRepeat: Bool, sent: Int)] = []
         private(set) var faults: [String] = []
 
@@ -136,7 +136,7 @@ import Testing
             case 1: wire.finish()
             case 2: wire.pause()
             case 3, 4: wire.resume()
-            // Half a head, which time or an end follows.
+            // A partial head, followed by a timeout or a close.
             case 5 where isAsked: wire.send("HTTP/1.1 200")
             case 6 where isAsked: self.answer(index, "HTTP/1.1 503 Busy\r\nContent-Length: 1\r\n\r\nb")
             case 7 where isAsked: self.answer(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
@@ -160,7 +160,6 @@ import Testing
             }
         }
 
-        /// Notes what has come at backends.
         private mutating func look() {
             for index in self.backends.indices {
                 let text = self.backends[index].wire.takeText()
@@ -173,7 +172,7 @@ import Testing
             if self.stage.inFlight.contains(where: { $0 < 0 }) { self.faults.append("a place was given back twice") }
         }
 
-        /// Lets all that is under way come to an end, with whatever deadlines there are.
+        /// Runs all remaining exchanges to completion or timeout.
         private mutating func finish() throws {
             for client in self.clients { client.wire.resume() }
             for backend in self.backends { backend.wire.resume() }
@@ -199,7 +198,7 @@ import Testing
                 let answers = client.wire.text.components(of: "HTTP/1.1 ")
                 let count = client.requests.count
                 if answers > count { self.faults.append("\(answers) answers to \(count) requests") }
-                // A connection that goes on has answered all.
+                // An open connection must have a response for every request.
                 if !client.wire.isClosed, !client.hasLeft, client.bodyLeft == 0, answers < count {
                     self.faults.append("\(answers) answers to \(count) requests on an open connection")
                 }
@@ -213,6 +212,6 @@ import Testing
 }
 
 extension String {
-    /// How often a text occurs.
+    /// Counts the occurrences of a substring.
     fileprivate func components(of text: String) -> Int { self.ranges(of: text).count }
 }

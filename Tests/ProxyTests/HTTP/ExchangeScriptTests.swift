@@ -5,12 +5,12 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// Exchanges step by step, without sockets and on a clock that stands still until it is moved.
+/// Scripted exchanges, without sockets and with a manual clock.
 @Suite struct ExchangeScriptTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
-    /// Runs a script; nothing may be left of it at the end.
+    /// Runs a script and checks that nothing leaks.
     private func play(_ keys: String = "", listener: String = "", _ script: (Stage) throws -> Void) throws {
         let stage = try Stage(keys, listener: listener)
         try script(stage)
@@ -19,7 +19,7 @@ import Testing
         #expect(stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
     }
 
-    /// A client that has sent a request, and the backend that has it.
+    /// Sends a request, and returns the client and backend connections.
     private func ask(_ stage: Stage, _ request: String = Self.get) throws -> (client: Wire, backend: Wire) {
         let client = try stage.client()
         client.send(request)
@@ -39,7 +39,7 @@ import Testing
             stage.settle()
             #expect(client.takeText().hasSuffix("\r\n\r\nok"))
             #expect(stage.inFlight == [0, 0, 0] && stage.worker.exchangeCount == 0)
-            // Both connections are kept.
+            // Both connections are kept alive.
             client.send(Self.get)
             stage.settle()
             #expect(stage.connector.openings.count + (backend.text.isEmpty ? 0 : 1) == 1)
@@ -78,7 +78,7 @@ import Testing
             backend.send(Self.ok)
             client.send(Self.get)
             stage.settle()
-            // Who does not read may not ask for more.
+            // No new request starts while the client is not reading.
             #expect(stage.worker.exchangeCount == 0)
         }
     }
@@ -93,7 +93,7 @@ import Testing
         }
     }
 
-    // MARK: Several
+    // MARK: Several backends
 
     @Test func a_refused_connection_sends_the_request_elsewhere() throws {
         try self.play(", retries: {wait: 0s}") { stage in
@@ -264,12 +264,12 @@ import Testing
             #expect(second.takeText().hasPrefix("HTTP/1.1 200 "))
             backend.send(Self.ok)
             stage.settle()
-            // What began before the reload ends as it would have, and its connection is not kept.
+            // The earlier request completes normally, but its connection is not reused.
             #expect(first.takeText().hasPrefix("HTTP/1.1 200 ") && backend.isClosed)
         }
     }
 
-    // MARK: Clients that end first
+    // MARK: Clients that close first
 
     @Test(arguments: [false, true])
     func a_client_that_closes_may_still_want_its_answer(isAborted: Bool) throws {

@@ -156,7 +156,7 @@ import Testing
         for attempt in 1...RetryRules.usualAttempts {
             machine.attached(reused: true)
             let isLast = attempt == RetryRules.usualAttempts
-            // A connection is taken for stale once.
+            // A close counts as a stale connection only once.
             let next = attempt == 1 ? Machine.FailureAction.retryFresh : .retryElsewhere
             #expect(machine.attemptFailed(.closed) == (isLast ? .answer(.connectionTerminated) : next))
         }
@@ -197,7 +197,7 @@ import Testing
             let action = machine.responseHead(status: status, keepAlive: true, endsByClosing: false, draining: true)
             #expect(action == .forwardInterim)
             #expect(machine.response == .pending && !machine.closeAfterResponse)
-            // A part of the answer was seen, so the request may not be repeated.
+            // Part of the response was forwarded, so the request must not be retried.
             #expect(machine.attemptFailed(.closed) == .answer(.connectionTerminated))
         }
     }
@@ -226,7 +226,7 @@ import Testing
         #expect(early == .forwardInterim)
         let head = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
         #expect(head == .changeProtocol)
-        // It may still turn out to be another protocol.
+        // The backend may still have switched to the wrong protocol.
         #expect(machine.request == .complete && machine.response == .pending && !machine.isTunnel)
         #expect(machine.ownAnswer(closing: false, draining: false) == false)
     }

@@ -3,11 +3,11 @@ import Testing
 @testable import ApusConfiguration
 @testable import Proxy
 
-/// Bodies that come in chunks and are gathered before a backend gets the request: many applications read no chunks.
-@Suite("The length of gathered bodies") struct GatheredBodyTests {
+/// Buffered chunked requests get a `Content-Length`, since many applications cannot read chunked bodies.
+@Suite("Content-Length of buffered request bodies") struct GatheredBodyTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
     private static let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
-    /// What makes the node wait for the body: the pool, or a route that looks at it.
+    /// The two causes of buffering: the pool's setting, and a route that inspects the body.
     private static let reasons = [
         (listener: "pool: web", pool: ", request_buffering: true"),
         (listener: "routes: [{match: {body: {regex: gold}}, pool: other}, {pool: web}]", pool: ""),
@@ -28,7 +28,7 @@ import Testing
         #expect(stage.inFlight == [0] && stage.worker.exchangeCount == 0 && stage.worker.heldBytes == 0)
     }
 
-    @Test("the backend gets it in place of the chunks, and what follows stays a request", arguments: 0..<2)
+    @Test("Content-Length replaces chunked encoding, and a pipelined request is preserved", arguments: 0..<2)
     func chunks(reason: Int) throws {
         let stage = try self.stage(Self.reasons[reason])
         let client = try stage.client()
@@ -52,7 +52,7 @@ import Testing
         self.end(stage)
     }
 
-    @Test("fields behind the body keep their place, which only chunks have", arguments: 0..<2)
+    @Test("a body with trailers stays chunked", arguments: 0..<2)
     func trailers(reason: Int) throws {
         let stage = try self.stage(Self.reasons[reason])
         let client = try stage.client()
@@ -67,7 +67,7 @@ import Testing
         self.end(stage)
     }
 
-    @Test("an empty body has the length 0", arguments: 0..<2)
+    @Test("an empty body gets Content-Length 0", arguments: 0..<2)
     func empty(reason: Int) throws {
         let stage = try self.stage(Self.reasons[reason])
         let client = try stage.client()
@@ -81,7 +81,7 @@ import Testing
         self.end(stage)
     }
 
-    @Test("a copy for a mirror has it too", arguments: ["5\r\nhello\r\n", ""])
+    @Test("a mirrored request also gets Content-Length", arguments: ["5\r\nhello\r\n", ""])
     func mirror(chunks: String) throws {
         let route = "routes: [{mirror: {pool: other}, pool: web}]"
         let stage = try self.stage((listener: route, pool: ", request_buffering: true"))

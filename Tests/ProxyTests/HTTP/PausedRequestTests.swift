@@ -3,12 +3,14 @@ import Testing
 @testable import ApusConfiguration
 @testable import Proxy
 
-/// Requests that wait for something while a reload changes pools and routes.
+/// Requests that are suspended while a reload changes pools and routes.
 @Suite struct PausedRequestTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 
-    /// A node whose pools each have one backend, at the port of their place in `pools`, but for `-`, which stands for no pool.
+    /// Returns a configuration in which each pool has one backend, whose port is its position in `pools`.
+    ///
+    /// `-` skips a position.
     private static func configuration(_ pools: String, route: String) throws -> Configuration {
         let lines = pools.split(separator: " ").enumerated().filter { $1 != "-" }.map { place, name in
             "  \(name): {backends: [\"192.0.2.9:\(place + 1)\"]}"

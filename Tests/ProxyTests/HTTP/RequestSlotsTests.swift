@@ -3,9 +3,9 @@ import Testing
 
 @testable import Proxy
 
-@Suite("Slots that a request has in limits")
+@Suite("A request's concurrency limit slots")
 struct RequestSlotsTests {
-    @Test("the slot for retries is released before the others, and each of them once")
+    @Test("the retry slot is released first, and every slot exactly once")
     func eachIsReleasedOnce() {
         let (requests, retries) = (Slots(limit: 1), Slots(limit: 1))
         var admitted = RequestSlots()

@@ -12,7 +12,7 @@ import Testing
         var budget = RetryBudget(percent: 0, minimum: 3)
         let taken = (0..<5).map { _ in budget.take(now: 77 * Self.second) }
         #expect(taken == [true, true, true, false, false])
-        // Ten seconds later they are forgotten, and not before.
+        // They expire after exactly ten seconds.
         let later = [87 * Self.second - 1, 87 * Self.second].map { budget.take(now: $0) }
         #expect(later == [false, true])
     }
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    /// Against a model that remembers the second of every request and every retry.
+    /// Compares the budget with a model that records the time of every request and retry.
     @Test(arguments: 0..<20)
     func it_does_what_a_list_of_all_requests_does(seed: Int) {
         var random = FastGenerator(seed: UInt64(seed))
@@ -48,7 +48,7 @@ import Testing
         var retries: [UInt64] = []
         var now = UInt64(random.below(1 << 40))
         for _ in 0..<3_000 {
-            // Mostly dense, now and then a pause that is longer than the window.
+            // Mostly dense traffic, with occasional gaps longer than the window.
             now += UInt64(random.below(random.chance(2) ? 15_000_000_000 : 200_000_000))
             let second = now / Self.second
             if random.chance(60) {

@@ -4,7 +4,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-/// How an exchange goes on that has rules of its own.
+/// The exchange state machine with custom retry rules.
 @Suite struct RetryRulesTests {
     typealias Machine = ExchangeStateMachine
 
@@ -65,7 +65,7 @@ import Testing
         }
         var machine = self.machine()
         machine.connecting()
-        // Nobody has worked on this one.
+        // No backend has processed this request.
         #expect(machine.attemptFailed(.connect(.connectTimeout), isAffordable: isAffordable()) == .retryElsewhere)
         machine.attached(reused: true)
         #expect(machine.attemptFailed(.closed, isAffordable: isAffordable()) == .retryFresh)
@@ -115,7 +115,7 @@ import Testing
         machine.detached()
         machine.connecting()
         machine.returned()
-        // It was not kept for long any more, so that its end is a failure; and there were two attempts.
+        // The connection no longer counts as reused, so its close is a failure. Both attempts are spent.
         #expect(machine.upstream == .attached(reused: false) && !machine.canLeave)
         #expect(machine.attemptFailed(.closed) == .answer(.connectionTerminated))
     }

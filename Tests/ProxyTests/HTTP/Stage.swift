@@ -9,10 +9,10 @@ import NIOCore
 @testable import EventLoops
 @testable import Proxy
 
-/// The data plane of a node on one event loop, with clients and backends but without sockets, whose clock a test moves.
+/// A deterministic simulation of a node's data plane: one event loop, no sockets and a manual clock.
 ///
-/// Exchanges and reloads are processed as in a real node, and a test always takes the same course. Active checks have sockets, so
-/// pools are without; ``publish(down:of:)`` plays their results.
+/// Exchanges and reloads run the real code. Active health checks need sockets, so ``publish(down:of:)`` simulates their
+/// results.
 final class Stage {
     /// Opens connections to backends that a test accepts.
     final class Backends: Connector {
@@ -31,13 +31,13 @@ final class Stage {
         }
     }
 
-    /// Stands for a socket that accepts.
+    /// A stub for a listening socket.
     private struct Acceptor: ConnectionAcceptor {
         var isBroken: Bool { false }
         func close(settle: () async -> Void) async {}
     }
 
-    /// What the node and the test share; all of it runs on the test's thread.
+    /// State shared by the node and the test, used only on the test's thread.
     private final class Surroundings: @unchecked Sendable {
         let clock = LoopClock(showing: 0)
         let connector = Backends()
@@ -52,7 +52,7 @@ final class Stage {
     /// All connections so far.
     private(set) var wires: [Wire] = []
 
-    /// A node whose pool `main` has backends at the ports 1, 2 and 3; `keys`: further keys of the pool.
+    /// Creates a node whose pool `main` has backends on ports 1, 2 and 3, with the extra pool `keys`.
     convenience init(_ keys: String = "", listener: String = "") throws {
         try self.init(Stage.configuration(keys, listener: listener), listenerKeys: listener)
     }
@@ -66,7 +66,6 @@ final class Stage {
         return try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
     }
 
-    /// The node of a configuration.
     init(_ configuration: Configuration, listenerKeys: String = "") throws {
         self.listenerKeys = listenerKeys
         let (loop, shared) = (self.loop, Surroundings())
@@ -103,7 +102,7 @@ final class Stage {
         for supervisor in self.server.state.withLockedValue({ $0.supervisors }) { supervisor.start() }
     }
 
-    /// The configuration without what needs sockets or writes to the test's output.
+    /// Removes the settings that need sockets or write to the test's output.
     private static func playable(_ configuration: Configuration) -> Configuration {
         var configuration = configuration
         for index in configuration.pools.indices { configuration.pools[index].healthCheck = nil }
@@ -137,9 +136,9 @@ final class Stage {
         }
     }
 
-    // MARK: What happens
+    // MARK: Actions
 
-    /// A client connects.
+    /// Connects a client.
     func client(to listener: Int = 0) throws -> Wire {
         let (wire, listener) = (Wire(), self.worker.listeners[listener])
         if let router = listener.settings.streamRouter {
@@ -156,7 +155,7 @@ final class Stage {
         return wire
     }
 
-    /// A backend accepts the oldest connection that is being opened to it, or to any backend if no port is given.
+    /// Accepts the oldest pending backend connection, optionally only one to `port`.
     @discardableResult
     func accept(port: Int? = nil) throws -> Wire? {
         guard let index = self.connector.openings.firstIndex(where: { port == nil || $0.port == port }) else {
@@ -169,7 +168,7 @@ final class Stage {
         return wire
     }
 
-    /// A backend refuses the oldest connection that is being opened.
+    /// Refuses the oldest pending backend connection.
     func refuse() {
         guard !self.connector.openings.isEmpty else { return }
         let wire = self.connector.openings.removeFirst().wire
@@ -178,17 +177,17 @@ final class Stage {
         self.settle()
     }
 
-    /// A reload replaces the pool.
+    /// Reloads with different pool keys.
     func reload(_ keys: String) throws { try self.reload(Self.configuration(keys, listener: self.listenerKeys)) }
 
-    /// A reload replaces the configuration.
+    /// Reloads with a new configuration.
     func reload(_ configuration: Configuration) throws {
         let reload = self.beginReload(configuration)
         while reload.isUnderWay { self.goOn() }
         if let error = reload.error { throw error }
     }
 
-    /// Begins a reload, which takes a step with each call of ``goOn()``.
+    /// Starts a reload that advances with each call to ``resumeTasks()``.
     func beginReload(_ configuration: Configuration) -> StageReload {
         let (reload, server, configuration) = (StageReload(), self.server, Self.playable(configuration))
         Task(executorPreference: self.executor) {
@@ -202,13 +201,13 @@ final class Stage {
         return reload
     }
 
-    /// Lets the node's asynchronous functions go on to their next `await`, and processes the events that follow.
+    /// Runs the node's tasks to their next `await`, and processes the resulting events.
     func goOn() {
         _ = self.executor.step()
         self.settle()
     }
 
-    /// Health checks find the backends of a pool with these indices down, and the others up.
+    /// Marks the backends with these indices down, and all others up.
     func publish(down: Set<Int>, of pool: Int = 0) {
         let supervisor = self.server.state.withLockedValue { $0.supervisors[pool] }
         let present = supervisor.snapshot
@@ -227,7 +226,7 @@ final class Stage {
         self.settle()
     }
 
-    /// Waits until passwords and tokens are checked, which is done on other threads; requests hear of it only now.
+    /// Waits for credential checks on other threads, then delivers their results.
     func awaitFindings() {
         while self.server.findings.isSeeking { usleep(20) }
         self.loop.takeArrived()
@@ -239,7 +238,7 @@ final class Stage {
         repeat { self.loop.run() } while self.wires.contains { $0.deliver() }
     }
 
-    /// Lets time pass; by default in steps as coarse as the deadlines of exchanges are.
+    /// Advances the clock, by default in steps of the timer resolution.
     func pass(_ time: Duration, step: Duration = .milliseconds(10)) {
         let end = self.clock.now + time.nanoseconds
         self.awaitFindings()
@@ -251,17 +250,17 @@ final class Stage {
         }
     }
 
-    // MARK: What is seen
+    // MARK: Observations
 
     var worker: Worker { self.server.workers[0] }
 
     /// Requests in flight in the first pool, by backend.
     var inFlight: [Int] { self.worker.pools[0].backends.map(\.shared.load.inFlight) }
 
-    /// The first pool as the event loop has it.
+    /// The event loop's first pool.
     var pool: LoopPool { self.worker.pools[0] }
 
-    /// Ends the node, and all connections with it.
+    /// Shuts down the node and all its connections.
     func end() {
         for supervisor in self.server.state.withLockedValue({ $0.supervisors }) { supervisor.stop() }
         self.worker.stop()
@@ -273,14 +272,13 @@ final class Stage {
     }
 }
 
-/// A reload that a test lets go on.
+/// A reload that a test advances step by step.
 final class StageReload: Sendable {
     private let result = NIOLockedValueBox<(isOver: Bool, error: (any Error)?)>((false, nil))
 
-    /// Whether it is not over yet.
     var isUnderWay: Bool { !self.result.withLockedValue { $0.isOver } }
 
-    /// Why it was refused.
+    /// The error that rejected the reload, if any.
     var error: (any Error)? { self.result.withLockedValue { $0.error } }
 
     fileprivate func end(_ error: (any Error)?) { self.result.withLockedValue { $0 = (true, error) } }

@@ -4,7 +4,9 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOEmbedded
 
-/// An event loop that a test runs, step by step, on its own thread; other threads may hand it tasks.
+/// An event loop that a test steps on its own thread.
+///
+/// Other threads may submit tasks.
 final class StageLoop: EventLoop, @unchecked Sendable {
     private let inner = EmbeddedEventLoop()
     private let thread = pthread_self()
@@ -24,16 +26,18 @@ final class StageLoop: EventLoop, @unchecked Sendable {
         self.inner.scheduleTask(in: time, task)
     }
 
-    /// Runs all that is due, but for what other threads have handed over.
+    /// Runs all due tasks, except those submitted by other threads.
     func run() { self.inner.run() }
 
-    /// Takes what other threads have handed over: when it came is chance, so a test says when it arrives.
+    /// Enqueues the tasks from other threads.
+    ///
+    /// The test chooses when, to stay deterministic.
     func takeArrived() { for task in self.arrived.withLockedValue({ $0.take() }) { self.inner.execute(task) } }
 
-    /// Moves its time, and runs what is due by then.
+    /// Advances the clock and runs the tasks that become due.
     func advance(to nanoseconds: UInt64) { self.inner.advanceTime(to: .uptimeNanoseconds(nanoseconds)) }
 
-    /// Drops all that is left.
+    /// Discards all remaining tasks.
     func end() { try? self.inner.syncShutdownGracefully() }
 
     func shutdownGracefully(queue: DispatchQueue, _ callback: @escaping @Sendable ((any Error)?) -> Void) {
@@ -41,7 +45,7 @@ final class StageLoop: EventLoop, @unchecked Sendable {
     }
 }
 
-/// Runs the asynchronous functions of a node on the thread of a test, whenever that wants them to go on.
+/// Runs a node's async tasks on the test's thread, one step at a time.
 final class StageExecutor: TaskExecutor {
     private let jobs = NIOLockedValueBox<[UnownedJob]>([])
 
@@ -50,7 +54,9 @@ final class StageExecutor: TaskExecutor {
         self.jobs.withLockedValue { $0.append(job) }
     }
 
-    /// Lets one function go on to its next `await`; false when none can.
+    /// Runs one task to its next `await`.
+    ///
+    /// Returns false if none is runnable.
     func step() -> Bool {
         guard let job = self.jobs.withLockedValue({ $0.isEmpty ? nil : $0.removeFirst() }) else { return false }
         job.runSynchronously(on: self.asUnownedTaskExecutor())
@@ -59,7 +65,7 @@ final class StageExecutor: TaskExecutor {
 }
 
 extension [@Sendable () -> Void] {
-    /// All elements, which leaves none.
+    /// Removes and returns all elements.
     fileprivate mutating func take() -> Self {
         defer { self = [] }
         return self

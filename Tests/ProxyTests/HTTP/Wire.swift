@@ -4,19 +4,18 @@ import NIOCore
 
 @testable import EventLoops
 
-/// A connection of a node without a socket: a test takes the part of the other end.
+/// An in-memory connection whose peer is driven by the test.
 ///
-/// Like a socket, it delivers bytes only after they were asked for, and never during a call of the node.
+/// Like a socket, it delivers bytes only after a read request, and never reentrantly.
 final class Wire: Connection {
     /// The text that the node has sent and the test has not taken.
     var text = ""
-    /// The same as bytes, for data that is no text.
+    /// The same data as raw bytes.
     private(set) var bytes: [UInt8] = []
-    /// Whether the node has ended its sending direction.
+    /// Whether the node has half-closed the connection.
     private(set) var isOutputEnded = false
-    /// Whether the connection is closed.
     private(set) var isClosed = false
-    /// Whether the node has the end of the handshake wait for its first bytes.
+    /// Whether the node is delaying the final handshake ACK until its first bytes.
     private(set) var isHandshakeHeld: Bool = false
     /// Whether the connection is established.
     private var isOpen = false
@@ -35,7 +34,7 @@ final class Wire: Connection {
     private var isRoomUntold = false
     private var isOutputEndUntold = false
 
-    /// Establishes the connection, unless the node has given it up.
+    /// Establishes the connection, unless the node has abandoned it.
     func open() {
         guard !self.isClosed else { return }
         self.isOpen = true
@@ -43,15 +42,13 @@ final class Wire: Connection {
         self.takeOutput()
     }
 
-    // MARK: What the other end does
+    // MARK: Peer actions
 
-    /// Sends text.
     func send(_ text: String) { self.waiting.append(ByteBuffer(string: text)) }
 
-    /// Sends bytes.
     func send(_ bytes: [UInt8]) { self.waiting.append(ByteBuffer(bytes: bytes)) }
 
-    /// Ends the sending direction of the other end, which goes on reading.
+    /// Half-closes the peer's side.
     func finish() { self.hasFinished = true }
 
     /// Breaks the connection, or lets it fail before it is established.
@@ -60,10 +57,10 @@ final class Wire: Connection {
         self.close()
     }
 
-    /// The other end stops reading until `resume()`.
+    /// Stops the peer from reading until `resume()`.
     func pause() { self.isPaused = !self.isClosed }
 
-    /// The other end reads again.
+    /// Lets the peer read again.
     func resume() {
         guard self.isPaused, !self.isClosed else { return }
         self.isPaused = false
@@ -115,7 +112,7 @@ final class Wire: Connection {
         return true
     }
 
-    // MARK: What the node does
+    // MARK: Node actions
 
     override func enqueue(_ bytes: ByteBuffer) {
         if !self.isClosed, !self.isOutputEnded, !self.closesWhenSent { self.unsent.append(bytes) }

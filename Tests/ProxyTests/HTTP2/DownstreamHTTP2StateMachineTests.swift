@@ -22,7 +22,7 @@ import Testing
         _ = machine.streamBegan()
         #expect(machine.drain() == .announceEnd)
         #expect(machine.drain() == .none)
-        // On its way when the client heard of it.
+        // This request was in transit when the GOAWAY was sent.
         #expect(machine.streamBegan() == .none)
         #expect(machine.streamEnded() == .none)
         #expect(machine.deadlinePassed() == .refuse)

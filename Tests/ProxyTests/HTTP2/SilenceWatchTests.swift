@@ -2,11 +2,11 @@ import Testing
 
 @testable import Proxy
 
-@Suite("Backends of HTTP/2 that say nothing")
+@Suite("Silent HTTP/2 backends")
 struct SilenceWatchTests {
     private static let time = SilenceWatch.time
 
-    @Test("one that is waited for is asked, and given up when it says nothing to that")
+    @Test("a silent backend with pending requests is pinged, then marked unresponsive")
     func silent() {
         var watch = SilenceWatch()
         let actions = (1...5).map { watch.look(isAwaited: true, now: UInt64($0) * Self.time) }
@@ -15,13 +15,13 @@ struct SilenceWatchTests {
         #expect(watch.look(isAwaited: true, now: 6 * Self.time) == .none)
     }
 
-    @Test("one that nobody waits for may be silent")
+    @Test("a backend with nothing pending is not pinged")
     func idle() {
         var watch = SilenceWatch()
         for look in 1...10 { #expect(watch.look(isAwaited: false, now: UInt64(look) * Self.time) == .none) }
     }
 
-    @Test("one that lives and has nothing to say is asked twice, and then once in five minutes")
+    @Test("a live but quiet backend is pinged twice, then once every five minutes")
     func spacing() {
         var watch = SilenceWatch()
         var questions: [UInt64] = []

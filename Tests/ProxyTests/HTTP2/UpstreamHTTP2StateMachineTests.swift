@@ -70,7 +70,7 @@ import Testing
         }
         #expect(room(most: 50) == 50)
         #expect(room(most: 50, lastLimit: 2) == 2)
-        // The library has a limit too at first.
+        // The library has its own initial limit.
         #expect(room(most: 200) == 100)
         #expect(room(most: 200, lastLimit: 150) == 100)
     }

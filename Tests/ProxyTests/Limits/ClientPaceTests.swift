@@ -5,7 +5,7 @@ import Testing
 @Suite struct ClientPaceTests {
     private static let second: UInt64 = 1_000_000_000
 
-    /// A client that is waited for ten seconds before each part.
+    /// Simulates a client that stalls for ten seconds before each chunk.
     private func pace(_ parts: Int) -> ClientPace {
         var pace = ClientPace(rate: 100, grace: 30 * Self.second)
         for part in 0..<parts {
@@ -27,7 +27,7 @@ import Testing
         var pace = ClientPace(rate: 100, grace: Self.second)
         pace.waitBegan(now: 0)
         pace.waitEnded(now: Self.second)
-        // The backend takes its time.
+        // The backend is slow.
         pace.waitEnded(now: 1_000 * Self.second)
         #expect(!pace.isTooSlow(bytes: 0))
         pace.waitBegan(now: 1_000 * Self.second)

@@ -15,12 +15,12 @@ import Testing
         var ceiling = ConnectionCeiling(least: 2, most: 1_000)
         ceiling.look(memory: 0.9, connections: 500)
         #expect(ceiling.value == 450)
-        // What was freed is used again without going back to the system.
+        // Freed memory is reused without being returned to the OS.
         for _ in 0..<50 { ceiling.look(memory: 0.9, connections: 450) }
         #expect(ceiling.value == 450)
         ceiling.look(memory: 0.92, connections: 450)
         #expect(ceiling.value == 405)
-        // Between short and enough nothing changes.
+        // Nothing changes between the two watermarks.
         ceiling.look(memory: 0.85, connections: 400)
         #expect(ceiling.value == 405)
     }
@@ -35,7 +35,7 @@ import Testing
             values.append(ceiling.value)
         }
         #expect(values.first == 13 && values.last == 100 && values == values.sorted())
-        // And the next shortage is a new one.
+        // The next shortage starts afresh.
         ceiling.look(memory: 0.9, connections: 100)
         #expect(ceiling.value == 90)
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import Proxy
 
 @Suite struct ConnectionSlotsTests {
-    /// How often somebody was told of room.
+    /// Counts notifications of a free slot.
     private final class Told: Sendable {
         let count = Atomic<Int>(0)
         var now: Int { self.count.load(ordering: .relaxed) }

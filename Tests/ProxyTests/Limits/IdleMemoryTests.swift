@@ -26,7 +26,7 @@ import Testing
         #expect(looks == [false, false, true])
     }
 
-    /// As connections leave it: blocks are free, and others between them are in use.
+    /// Fragments the heap as closed connections do: free blocks between live objects.
     @Test func pages_between_objects_in_use_are_given_back() {
         let size = 65_536
         var blocks: [UnsafeMutableRawPointer] = []
@@ -52,7 +52,7 @@ import Testing
         #expect(status.contains("THP_enabled:\t0\n"))
     }
 
-    /// How many of the whole pages of some blocks take memory.
+    /// Counts the resident pages that lie entirely within the blocks.
     private func pagesInMemory(at places: [UInt], size: Int) -> Int {
         let page = sysconf(CInt(_SC_PAGESIZE))
         var states = [UInt8](repeating: 0, count: size / page + 1)

@@ -8,9 +8,9 @@ import Testing
 @testable import Backends
 @testable import Proxy
 
-/// A `max_connections` of the pool itself.
+/// The pool-wide `max_connections` limit.
 @Suite struct PoolSlotsTests {
-    /// How often waiting requests were told to look.
+    /// Counts how often queued requests are woken.
     private final class Offers {
         var count = 0
     }
@@ -42,7 +42,7 @@ import Testing
         LoopPool(worker: self.worker, shared: supervisor.shared, snapshot: supervisor.snapshot)
     }
 
-    /// The place of the backend that is picked, or why there is none.
+    /// Describes a pick: the backend's index, or why there is none.
     private func text(_ pick: borrowing BackendPick) -> String {
         switch pick {
         case .backend(let lease): "\(lease.backend.index ?? -1)"
@@ -51,12 +51,12 @@ import Testing
         }
     }
 
-    /// What a request finds.
+    /// Picks a backend and describes the result.
     private func find(_ pool: LoopPool, tried: TriedBackends = TriedBackends()) -> String {
         self.text(pool.acquire(key: 0, tried: tried, now: 0))
     }
 
-    /// What a request finds whose session is at a backend.
+    /// Picks a sticky session's backend and describes the result.
     private func find(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String {
         self.text(pool.acquire(session: backend, tried: tried, now: 0))
     }
@@ -123,7 +123,7 @@ import Testing
         #expect(offers.count == 0)
         supervisor.forget("b")
         #expect(offers.count == 1)
-        // Of one who has told nothing it is thought that it has its part.
+        // A member that has not reported is assumed to use its share.
         #expect(free() == 5)
         supervisor.checkingMembers = ["own"]
         supervisor.publishLimit()

@@ -5,14 +5,14 @@ import Testing
 
 @testable import Proxy
 
-@Suite("What the log tells of clients that limits turn away") struct RefusedClientsTests {
+@Suite("Logging of clients rejected by limits") struct RefusedClientsTests {
     private func refused(_ count: Int, from client: String = "192.0.2.1") -> RefusedClients {
         var refused = RefusedClients()
         for _ in 0..<count { refused.add(.clientLimit, by: IPAddress(client), at: "db") }
         return refused
     }
 
-    @Test("the first at once, then the sum of each minute")
+    @Test("the first rejection is logged immediately, then a total per minute")
     func sums() {
         var all = RefusedClients()
         func told(at seconds: Int) -> [String] {
@@ -32,7 +32,7 @@ import Testing
         #expect(told(at: 201) == ["192.0.2.1 1"])
     }
 
-    @Test("each limit for itself")
+    @Test("each limit is logged separately")
     func limits() {
         var all = self.refused(1)
         all.add(.rateLimited, by: nil, at: "db")

@@ -7,11 +7,11 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-/// `[::]` stands for the addresses of both families, whatever the host's `net.ipv6.bindv6only` is.
+/// `[::]` accepts both IPv4 and IPv6, regardless of `net.ipv6.bindv6only`.
 @Suite struct BothFamiliesTests {
-    /// Whether a socket takes IPv4 too that is made in a network where IPv6 is by itself; nil where this user may make no network.
+    /// Whether a socket opened in a `bindv6only` network namespace accepts IPv4; nil if namespaces are not permitted.
     private func takesIPv4(_ open: @escaping @Sendable () throws -> CInt) async throws -> Bool? {
-        // A thread that alone is in that network, and ends with it.
+        // A dedicated thread enters the namespace, which ends with it.
         let thread = NIOThreadPool(numberOfThreads: 1)
         thread.start()
         let isDual = try await thread.runIfActive { () -> Bool? in
@@ -26,7 +26,7 @@ import Testing
         return isDual
     }
 
-    /// Takes the calling thread to a new network.
+    /// Moves the calling thread to a new network namespace.
     private static func goesToNetworkForIPv6Alone() -> Bool {
         typealias Unshare = @convention(c) (CInt) -> CInt
         let newNetwork: CInt = 0x4000_0000

@@ -15,7 +15,7 @@ import Testing
         self.port = try #require(self.old.localAddress.port)
     }
 
-    /// Whether another socket of this user could have a part of a socket's connections.
+    /// Whether another socket of this user could share the port.
     private func isShared(_ socket: ListeningSocket) -> Bool {
         var (value, size) = (CInt(-1), socklen_t(MemoryLayout<CInt>.size))
         getsockopt(socket.descriptor, SOL_SOCKET, SO_REUSEPORT, &value, &size)

@@ -8,7 +8,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite("The kernel's choice among the sockets of a port of HTTP/3")
+@Suite("Kernel packet steering among the sockets of an HTTP/3 port")
 struct QUICSocketsTests {
     private let sockets: QUICSockets
     private let key = QUICKeys(SymmetricKey(data: [1])).current
@@ -19,7 +19,7 @@ struct QUICSocketsTests {
         self.sockets = try QUICSockets.open(reserved.localAddress, count: 4)
     }
 
-    /// The slot that gets a datagram, which comes from a new port.
+    /// Sends a datagram from a new port, and returns the slot that receives it.
     private func slot(of datagram: [UInt8]) throws -> Int? {
         let client = try DatagramSocket.connect(to: self.sockets.address)
         defer { close(client) }
@@ -33,7 +33,7 @@ struct QUICSocketsTests {
 
     private func long(_ id: [UInt8]) -> [UInt8] { [0xC0, 0, 0, 0, 1, UInt8(id.count)] + id + [0, 0] }
 
-    @Test("a packet goes to the slot in its ID, also where that takes no new connections")
+    @Test("a packet goes to the slot in its connection ID, even if that slot is not accepting")
     func issuedIDs() throws {
         #expect(!self.sockets.review(Array(self.sockets.claim(4).prefix(1)), accepting: true).isRefused)
         for slot in 0..<4 {
@@ -42,7 +42,7 @@ struct QUICSocketsTests {
         }
     }
 
-    @Test("new connections go to the slots that take them, each with all its packets", arguments: [8, 20])
+    @Test("all packets of a new connection go to the same accepting slot", arguments: [8, 20])
     func newConnections(length: Int) throws {
         _ = self.sockets.claim(4)
         _ = self.sockets.review([1, 3], accepting: true)
@@ -56,7 +56,7 @@ struct QUICSocketsTests {
         #expect(slots == [1, 3])
     }
 
-    @Test("a port that another process has is not shared with it")
+    @Test("a port in use by another process is not shared")
     func takenPort() {
         #expect(throws: ListeningSocket.Failure.self) { try QUICSockets.open(self.sockets.address, count: 1) }
     }

@@ -12,7 +12,7 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-@Suite("The end of a listening socket", .timeLimit(.minutes(3)))
+@Suite("Closing a listening socket", .timeLimit(.minutes(3)))
 struct SocketAcceptorTests {
     /// Whether a client gets a connection within two seconds.
     private static func connects(to address: SocketAddress) -> Bool {
@@ -24,7 +24,7 @@ struct SocketAcceptorTests {
     }
 
     @Test(
-        "where clients connect without a pause, all who are connected are served",
+        "every connected client is served, even while new ones keep connecting",
         arguments: ["127.0.0.1", "::1", "unix"]
     )
     func crowd(host: String) async throws {

@@ -7,8 +7,10 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Lines of the access log by a template") struct AccessTemplateTests {
-    /// The line of a request by a template; `head` is nil for one that was refused unread.
+@Suite("Access log templates") struct AccessTemplateTests {
+    /// Renders a template for a request.
+    ///
+    /// `head` is nil for a request that was rejected unparsed.
     private func line(
         _ text: String,
         _ head: String?,
@@ -65,7 +67,7 @@ import Testing
             try self.line(text, head)
                 == "GET \(target) HTTP/1.1 \(target) token=REDACTED&b=1 \(referer) \(referer) /a\n"
         )
-        // Who names a parameter wants its value.
+        // An explicitly named parameter is not redacted.
         #expect(try self.line("${query:token}", head) == "x\n")
         let whole = try self.line(text, head, redacts: false)
         #expect(!whole.contains("REDACTED") && whole.contains("/a?token=x&b=1 token=x&b=1 https://b/?code=y&state=z"))
@@ -119,7 +121,7 @@ import Testing
     }
 
     @Test func are_one_line_whatever_a_client_sends() throws {
-        // What a parameter decodes to may hold anything.
+        // A decoded parameter may contain any byte.
         let head = "GET /?a=%0A%1B%5B2J%E2%80%A8%FF HTTP/1.1\r\nHost: a\r\n\r\n"
         #expect(try self.line("${query:a}", head) == #"\x0a\x1b[2J\xe2\x80\xa8\xff"# + "\n")
         #expect(try self.line("{${query:a}", head) == #"{\u000a\u001b[2J\u00e2\u0080\u00a8\u00ff"# + "\n")
@@ -162,7 +164,7 @@ import Testing
 }
 
 extension String {
-    /// Without white space around it, as fields are read.
+    /// The string without surrounding whitespace, as header values are parsed.
     fileprivate var trimmingBlanks: String {
         let start = self.unicodeScalars.drop { $0 == " " || $0 == "\t" }
         let blanks = start.reversed().prefix { $0 == " " || $0 == "\t" }.count

@@ -8,7 +8,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Lines that are longer than their readers take") struct LongLineTests {
+@Suite("Truncation of long log lines") struct LongLineTests {
     private func object(_ members: [(String, String)]) -> [UInt8] {
         var line = ByteBuffer(string: "{\"time\":\"2026-12-22T13:00:00.001Z\"")
         for (name, value) in members {
@@ -97,7 +97,7 @@ import Testing
             let sizeMax = 250 + maker.below(1_000)
             guard line.count > sizeMax else { return }
             let short = LongLine(object: line).shortened(to: sizeMax)
-            // No more is taken away than is needed: a character has up to 24 bytes as escapes.
+            // No more is removed than necessary. An escaped character takes up to 24 bytes.
             let most = sizeMax - members.count * 24 - 30
             try #require(short.count <= sizeMax && short.count > most, "\(short.count) of \(sizeMax)")
             let read = try #require(JSONCheck.members(of: short.dropLast()), "\(short)")

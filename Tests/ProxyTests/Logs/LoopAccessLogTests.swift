@@ -77,7 +77,7 @@ import Testing
         )
     }
 
-    /// Writes what is gathered, ends the log and returns its lines.
+    /// Flushes and closes the log, and returns its lines.
     private func lines() async throws -> [[UInt8]] {
         self.log.flush()
         await self.log.log.output.close()
@@ -151,7 +151,7 @@ import Testing
         let bytes = try #require(lines.first)
         #expect(bytes.allSatisfy { (0x20..<0x7F).contains($0) })
         let members = try #require(JSONCheck.members(of: bytes))
-        // Bytes, which may be no UTF-8, are shown as U+00xx.
+        // Bytes that may be invalid UTF-8 are written as U+00xx.
         let shown = client.utf8.map { String(Unicode.Scalar($0)) }.joined()
         #expect(members["client"] == .string(shown) && members["listener"] == .string("\""))
     }

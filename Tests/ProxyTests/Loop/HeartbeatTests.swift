@@ -8,7 +8,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Proxy
 
-/// What the service manager's watchdog hears.
+/// The liveness check behind the systemd watchdog.
 @Suite(.timeLimit(.minutes(3))) struct HeartbeatTests {
     @Test func a_node_is_alive_only_when_its_control_loop_answers_too() async throws {
         let yaml = """
@@ -29,7 +29,7 @@ import Testing
         let isReleased = NIOLockedValueBox(false)
         control.next().execute { gate.wait() }
         let answer = Task { (await server.isAlive(), isReleased.withLockedValue { $0 }) }
-        // The other loops answer meanwhile, time and again.
+        // The data plane loops keep responding meanwhile.
         for _ in 0..<100 { #expect(await server.heartbeat()) }
         isReleased.withLockedValue { $0 = true }
         gate.signal()

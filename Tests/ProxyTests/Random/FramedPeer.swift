@@ -1,12 +1,12 @@
 import TestSupport
 
-/// One end of a connection of HTTP/2 whose other end is a node: a client, or a backend.
+/// An HTTP/2 client or backend that talks to the node.
 ///
-/// It keeps to the windows that the node grants, and grants the node all that it can.
+/// It respects the node's flow control windows and grants the largest possible ones.
 final class FramedPeer {
-    /// What came on one stream.
+    /// The state of one stream.
     struct Stream {
-        /// The header sections but those of interim answers.
+        /// The received header sections, except those of interim responses.
         var sections: [Fields] = []
         /// Whether the node has ended it, or reset it.
         var isOver = false
@@ -15,7 +15,7 @@ final class FramedPeer {
         var isOwnOver = false
         var wasGivenUp = false
         fileprivate var window = 0
-        /// What waits for room in a window.
+        /// Bytes blocked by flow control.
         fileprivate var waiting: [UInt8] = []
     }
 
@@ -27,7 +27,7 @@ final class FramedPeer {
     private let decoder = FieldDecoder()
     private(set) var streams: [Int: Stream] = [:]
     private(set) var faults: [String] = []
-    /// Whether the node takes no new streams.
+    /// Whether the node has sent GOAWAY.
     private(set) var isGoingAway = false
     private var unread: [UInt8] = []
     private var block: [UInt8] = []
@@ -36,7 +36,9 @@ final class FramedPeer {
     private var window = 65_535
     private var streamWindow = 65_535
 
-    /// Begins with its settings; `first`: what was read already.
+    /// Starts by sending SETTINGS.
+    ///
+    /// `first` holds any bytes already read.
     init(_ wire: Wire, isServer: Bool, first: [UInt8] = []) {
         self.wire = wire
         self.isServer = isServer
@@ -51,7 +53,7 @@ final class FramedPeer {
 
     private func send(_ frames: [Frame], after bytes: [UInt8] = []) { self.wire.send(bytes + frames.flatMap(\.bytes)) }
 
-    /// Begins a stream with a request; returns its number.
+    /// Sends a request on a new stream, and returns the stream ID.
     func ask(_ fields: Fields, body: [UInt8]?) -> Int {
         let id = self.next
         self.next += 2
@@ -61,7 +63,7 @@ final class FramedPeer {
         return id
     }
 
-    /// Sends a section of fields.
+    /// Sends a header section.
     func begin(_ fields: Fields, on id: Int, isLast: Bool) {
         var rest = fields.block[...]
         var frames: [Frame] = []
@@ -83,7 +85,7 @@ final class FramedPeer {
         self.send(frames)
     }
 
-    /// Sends the rest of a body, as fast as the node takes it.
+    /// Sends the rest of a body as flow control allows.
     func sendLast(_ body: [UInt8], on id: Int) {
         self.streams[id]?.waiting = body
         if body.isEmpty {
@@ -94,7 +96,7 @@ final class FramedPeer {
         }
     }
 
-    /// Sends a part of a body that does not go on, if there is room for it.
+    /// Sends part of a body that is never finished, if the window allows.
     func sendPart(_ part: [UInt8], on id: Int) {
         guard let stream = self.streams[id], !stream.isOwnOver, stream.window >= part.count, self.window >= part.count
         else { return }
@@ -110,7 +112,7 @@ final class FramedPeer {
         self.send([Frame(type: Frame.Kind.reset, stream: id, payload: Frame.number(code, 4))])
     }
 
-    /// Takes no new streams from now on.
+    /// Sends GOAWAY.
     func goAway() {
         let last = Frame.number(self.streams.keys.max() ?? 0, 4)
         self.send([Frame(type: Frame.Kind.goAway, payload: last + Frame.number(0, 4))])
@@ -132,7 +134,7 @@ final class FramedPeer {
 
     // MARK: Reading
 
-    /// Takes what the node has written since the last call.
+    /// Processes the node's output since the last call.
     func read() {
         self.unread += self.wire.takeBytes()
         if self.isServer, self.unread.starts(with: Self.preface) { self.unread.removeFirst(Self.preface.count) }
@@ -169,7 +171,7 @@ final class FramedPeer {
             self.send([Frame(type: Frame.Kind.ping, flags: 1, payload: frame.payload)])
         case Frame.Kind.goAway:
             self.isGoingAway = true
-            // The node has not looked at streams behind the last one that it names.
+            // The node did not process streams above the GOAWAY's last stream ID.
             for id in self.streams.keys where id > frame.number() & Self.largestWindow {
                 self.streams[id]?.wasGivenUp = true
             }

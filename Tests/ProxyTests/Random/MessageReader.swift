@@ -1,16 +1,16 @@
 import Glibc
 
-/// Reads the messages of HTTP/1.1 that a node writes to a client or to a backend, and notes all that is wrong with them.
+/// Parses the HTTP/1.1 messages that a node writes, and records every protocol violation.
 struct MessageReader {
-    /// What was read of a message's head.
+    /// A parsed message head.
     struct Head {
-        /// The status of an answer; nil for a request.
+        /// The response status; nil for a request.
         var status: Int?
         /// The method of a request.
         var method = ""
         var fields: [(name: String, value: String)] = []
 
-        /// The first field of a name in lower case.
+        /// Returns the first header with this lowercase name.
         subscript(name: String) -> String? { self.fields.first { $0.name == name }?.value }
     }
 
@@ -20,23 +20,23 @@ struct MessageReader {
         case chunkSize
         case chunk(left: Int)
         case trailers
-        /// The body lasts to the connection's end.
+        /// A close-delimited body.
         case rest
-        /// Another protocol.
+        /// An upgraded connection.
         case tunnel
     }
 
-    /// Heads of requests, or of final answers.
+    /// The heads of requests or final responses.
     private(set) var heads: [Head] = []
-    /// How many messages are whole.
+    /// The number of complete messages.
     private(set) var wholeCount = 0
     private(set) var faults: [String] = []
-    /// Methods of the requests whose answers are read; nil where requests are read.
+    /// The request methods when parsing responses; nil when parsing requests.
     var methods: [String]?
     private var state = State.head
     private var unread: [UInt8] = []
 
-    /// Whether the last message goes on.
+    /// Whether the last message is incomplete.
     var isWithin: Bool {
         switch self.state {
         case .head: !self.unread.isEmpty
@@ -48,17 +48,17 @@ struct MessageReader {
     /// Whether the connection carries another protocol now.
     var isTunnel: Bool { if case .tunnel = self.state { true } else { false } }
 
-    /// Whether the last answer ends with the connection.
+    /// Whether the last response ends when the connection closes.
     var lastsToEnd: Bool { if case .rest = self.state { true } else { false } }
 
-    /// Takes further bytes.
+    /// Parses more bytes.
     mutating func read(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
         self.unread += bytes
         while self.faults.isEmpty, self.step() {}
     }
 
-    /// The connection has ended, and with it a message that lasts so long.
+    /// Handles the connection's close, which completes a close-delimited message.
     mutating func end() {
         if self.lastsToEnd {
             self.state = .head
@@ -104,7 +104,7 @@ struct MessageReader {
         return String(decoding: self.unread[..<(end - 1)], as: UTF8.self)
     }
 
-    /// Where the empty line behind a head begins; nil when it has not come.
+    /// The offset of the empty line that ends the head, if it has arrived.
     private var headEnd: Int? {
         self.unread.withUnsafeBytes { bytes in
             var place = 0

@@ -2,18 +2,18 @@ import EventLoops
 import NIOCore
 import TestSupport
 
-/// A backend's connection, on which it answers what comes, whichever version of HTTP the node speaks there.
+/// A simulated backend connection that responds in whichever HTTP version the node uses.
 final class PlayedBackend {
     /// The pool's port that the node connected to.
     let port: Int
     let wire: Wire
     private var text = MessageReader()
     private var framed: FramedPeer?
-    /// Numbers of the requests that have come.
+    /// The numbers of the requests received.
     private(set) var seen: Set<String> = []
     private var answeredCount = 0
     private var answeredStreams: Set<Int> = []
-    /// What is left of the present answer.
+    /// The unsent part of the current response.
     private var rest = OddAnswer(pieces: [])
     private var isWithin = false
 
@@ -22,10 +22,11 @@ final class PlayedBackend {
         self.port = port
     }
 
-    /// Everything that is wrong with what the node sends; a request may be cut off.
+    /// The protocol violations in the node's output.
+    ///
+    /// Truncated requests are allowed.
     var faults: [String] { self.text.faults + (self.framed?.faults ?? []) }
 
-    /// Whether it has something to answer.
     var isAsked: Bool {
         guard !self.wire.isClosed else { return false }
         if let framed { return !self.unanswered(framed).isEmpty }
@@ -37,7 +38,7 @@ final class PlayedBackend {
             .keys.sorted()
     }
 
-    /// Takes what the node has sent.
+    /// Processes the node's output.
     func read() {
         if let framed {
             framed.read()
@@ -56,7 +57,7 @@ final class PlayedBackend {
 
     private func note(_ number: String?) { if let number { self.seen.insert(number) } }
 
-    /// Does something: answers mostly.
+    /// Takes a random action, usually responding.
     func act(_ maker: inout InputMaker) {
         switch maker.below(40) {
         case 0: self.wire.close()
@@ -68,7 +69,7 @@ final class PlayedBackend {
         }
     }
 
-    /// Goes on with its answer, or begins the next one.
+    /// Continues the current response or starts the next.
     func answer(_ make: (String) -> OddAnswer) {
         guard self.isAsked else { return }
         if let framed {
@@ -90,7 +91,7 @@ final class PlayedBackend {
         }
     }
 
-    /// The same in frames: status, fields and body of the text, and sometimes a reset.
+    /// Sends a response as HTTP/2 frames, sometimes with a reset.
     private func answer(on framed: FramedPeer, _ make: (String) -> OddAnswer) {
         guard let id = self.unanswered(framed).first else { return }
         self.answeredStreams.insert(id)

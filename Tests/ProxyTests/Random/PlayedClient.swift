@@ -1,18 +1,18 @@
 import EventLoops
 import TestSupport
 
-/// A client of the node, by one version of HTTP or the other, that notes what is wrong with its answers.
+/// A simulated HTTP/1.1 or HTTP/2 client that checks its responses.
 final class PlayedClient {
     let wire: Wire
     /// The name of the listener that it has connected to.
     let listener: String
     private var text = MessageReader()
     private let framed: FramedPeer?
-    /// The part of the present request that was not sent yet.
+    /// The unsent parts of the current request.
     private var rest: [[UInt8]] = []
     private(set) var hasLeft = false
     private var askedCount = 0
-    /// By stream, what was asked, for messages.
+    /// Each stream's request, for failure messages.
     private var asked: [Int: String] = [:]
 
     init(_ wire: Wire, to listener: String, isFramed: Bool) {
@@ -40,7 +40,9 @@ final class PlayedClient {
         self.sendOn()
     }
 
-    /// Sends the next part of the present request; false when all was sent.
+    /// Sends the next part of the current request.
+    ///
+    /// Returns false if nothing is left.
     @discardableResult
     func sendOn() -> Bool {
         guard !self.rest.isEmpty else { return false }
@@ -48,14 +50,16 @@ final class PlayedClient {
         return true
     }
 
-    /// Whether it may send another request: some clients do not wait for their answers.
+    /// Whether another request may be sent.
+    ///
+    /// Some clients pipeline.
     func mayAsk(_ maker: inout InputMaker) -> Bool {
         guard !self.hasLeft, !self.wire.isClosed, self.rest.isEmpty, !self.text.isTunnel else { return false }
         guard let framed else { return self.text.wholeCount == self.askedCount || maker.chance(20) }
         return !framed.isGoingAway
     }
 
-    /// Ends in one way or another.
+    /// Half-closes or aborts the connection.
     func leave(isOrderly: Bool) {
         self.hasLeft = true
         if isOrderly { self.wire.finish() } else { self.wire.close() }
@@ -65,7 +69,9 @@ final class PlayedClient {
         if let framed { framed.read() } else { self.text.read(self.wire.takeBytes()) }
     }
 
-    /// All that is wrong so far; `isOver`: whether nothing is to come any more.
+    /// Returns the violations so far.
+    ///
+    /// `isOver` means that no more data will arrive.
     func faults(isOver: Bool) -> [String] {
         let faults = self.text.faults + (self.framed?.faults ?? [])
         guard isOver, faults.isEmpty, !self.wire.isClosed, !self.hasLeft else { return faults }

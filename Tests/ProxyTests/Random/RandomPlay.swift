@@ -8,18 +8,18 @@ import TestSupport
 @testable import Proxy
 @testable import Routing
 
-/// A node under random configurations, with requests that aim at what these have, reloads in every phase, and odd backends.
+/// Fuzzes a node with random configurations, matching requests, reloads in every phase and misbehaving backends.
 ///
-/// Whatever happens: each request gets one answer that is well-formed, or its connection ends; nothing is held when all is over; and
-/// no pool gets copies that no configuration sends there.
+/// Invariants: each request gets one well-formed response or its connection closes, nothing leaks, and only configured
+/// pools receive mirrored requests.
 struct RandomPlay {
-    /// What came of the requests.
+    /// The outcome counts of a run.
     struct Tally {
         /// Requests that clients have sent, and those that a backend has seen.
         var (asked, reached) = (0, 0)
-        /// Answers of the node's own, by their reason.
+        /// Local error responses, by reason.
         var reasons: [String: Int] = [:]
-        /// Reloads that are over.
+        /// Completed reloads.
         var reloads = 0
 
         mutating func add(_ other: Self) {
@@ -35,9 +35,9 @@ struct RandomPlay {
     private var clients: [PlayedClient] = []
     private var backends: [PlayedBackend] = []
     private var reload: StageReload?
-    /// All pools that there were: requests may be in flight at backends of former ones.
+    /// Every pool that has existed, since requests may still be in flight on replaced ones.
     private var pools: [PoolShared] = []
-    /// Names of the pools that some configuration sends copies to.
+    /// The pools that any configuration mirrors to.
     private let mirrors: Set<String>
     private(set) var tally = Tally()
     private(set) var faults: [String] = []
@@ -54,7 +54,7 @@ struct RandomPlay {
         self.notePools()
     }
 
-    /// The configuration with ports of its own for each pool, which tell to whose backend a connection goes.
+    /// Gives each pool distinct ports, so that a connection's port identifies its pool.
     private static func placed(_ configuration: Configuration) -> Configuration {
         var configuration = configuration
         for index in configuration.pools.indices {
@@ -76,7 +76,7 @@ struct RandomPlay {
         }
     }
 
-    /// Plays so many steps, and lets all come to its end.
+    /// Runs the given number of steps, then lets everything finish.
     mutating func run(steps: Int, _ maker: inout InputMaker) throws {
         for _ in 0..<steps where self.faults.isEmpty {
             try self.step(&maker)
@@ -126,7 +126,7 @@ struct RandomPlay {
         case 3: client.leave(isOrderly: maker.chance(50))
         default:
             guard !client.sendOn(), client.mayAsk(&maker) else { return }
-            // A few clients still know the configuration before.
+            // A few clients still target the previous configuration.
             let present = self.stage.server.state.withLockedValue { $0.configuration }
             let configuration = maker.chance(90) ? present : maker.element(self.configurations)
             guard let listener = configuration.listeners.first(where: { $0.name == client.listener }) else { return }
@@ -140,7 +140,7 @@ struct RandomPlay {
         self.backends.append(PlayedBackend(wire, port: port))
     }
 
-    /// Begins a reload, or lets the present one go on, sometimes to its end while all else waits.
+    /// Starts or advances a reload, sometimes running it to completion.
     private mutating func proceed(_ maker: inout InputMaker) {
         let reload = self.reload ?? self.stage.beginReload(maker.element(self.configurations))
         self.reload = reload
@@ -148,7 +148,7 @@ struct RandomPlay {
         repeat { self.stage.goOn() } while isWhole && reload.isUnderWay
     }
 
-    /// Notes what has come at both ends.
+    /// Reads the data that clients and backends have received.
     private mutating func look() {
         if let reload, !reload.isUnderWay {
             self.reload = nil
@@ -169,9 +169,9 @@ struct RandomPlay {
         }
     }
 
-    // MARK: The end
+    // MARK: Finishing
 
-    /// Answers all requests until there are none left.
+    /// Responds to requests until none are left.
     private mutating func finish() throws {
         while self.reload != nil {
             self.stage.goOn()
@@ -183,7 +183,7 @@ struct RandomPlay {
         }
         for pool in self.stage.worker.pools.indices { self.stage.publish(down: [], of: pool) }
         try self.answerAll()
-        // Backends that say nothing may keep their requests for hours, if the configuration allows that.
+        // A silent backend may hold its requests for hours if the configuration allows it.
         for backend in self.backends { backend.wire.close() }
         try self.answerAll()
         for client in self.clients { self.faults += client.faults(isOver: true) }
@@ -206,7 +206,7 @@ struct RandomPlay {
         }
     }
 
-    /// What the node is still doing, for messages.
+    /// A description of the node's remaining work, for failure messages.
     private var state: String {
         let pools = self.stage.worker.pools.map { pool in
             "\(pool.settings.name): \(pool.backends.map(\.shared.load.inFlight)) in flight, \(pool.shared.waiting) waiting"
@@ -214,7 +214,7 @@ struct RandomPlay {
         return "\(self.stage.worker.exchangeCount) exchanges; \(pools.joined(separator: "; "))"
     }
 
-    /// Looks whether anything is still held.
+    /// Checks for leaked resources.
     private mutating func check() {
         let worker = self.stage.worker
         func expectNone(_ count: Int, _ what: String) {

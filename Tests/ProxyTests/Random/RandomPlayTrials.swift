@@ -5,9 +5,9 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-/// Nodes with configurations at random, made of all keys that the parser knows.
+/// Fuzzes nodes with random configurations built from all keys that the parser knows.
 @Suite struct RandomPlayTrials {
-    /// Keys that have no part in exchanges, or need what only whole nodes have: sockets, name servers, certificates.
+    /// Keys that do not affect exchanges, or that need sockets, name servers or certificates.
     private static let others: Set<String> = [
         "include", "certificates", "cluster", "traces", "listeners.protocol", "listeners.tls", "listeners.socket",
         "listeners.accept_proxy", "pools.tls", "pools.send_proxy", "pools.backends.srv", "pools.backends.url",
@@ -16,12 +16,12 @@ import Testing
         "listeners.jwt", "listeners.routes.jwt",
     ]
 
-    /// Configurations that plays with neighbouring seeds share, since making them takes longer than playing.
+    /// Configurations shared by runs with nearby seeds, since generating them is slower than running them.
     private struct Shelf {
-        /// Seeds that share some.
+        /// The number of consecutive seeds that share configurations.
         static let neighbours: UInt64 = 24
         private static let count: UInt64 = 12
-        /// The number of the first one: those of the ordinary run have an expression some of whose groups take no part in a match.
+        /// The first configuration's number, chosen so that the default run has a regex with unmatched capture groups.
         private static let first: UInt64 = 6
 
         let host: DraftHost
@@ -30,7 +30,7 @@ import Testing
 
         init(_ host: DraftHost) { self.host = host }
 
-        /// Some of those for a seed.
+        /// Returns some of the configurations for a seed.
         mutating func configurations(for seed: UInt64, _ maker: inout InputMaker) throws -> [Configuration] {
             let group = seed / Self.neighbours
             if self.group != group {
@@ -60,7 +60,7 @@ import Testing
             try #require(play.faults == [])
             all.add(play.tally)
         }
-        // One seed alone says little.
+        // The ratio is meaningful only over many seeds.
         if all.asked > 1_000 { #expect(all.reached * 5 > all.asked, "a fifth has to reach a backend: \(all)") }
         withExtendedLifetime(directory) {}
     }

@@ -5,7 +5,7 @@ import Testing
 @testable import Proxy
 
 @Suite struct TopTableTests {
-    @Test("no count is too high, or too low by more than the stated error, after tables and nodes were added up")
+    @Test("counts merged across tables and nodes are never too high, and too low only within the error bound")
     func error() throws {
         var random = FastGenerator(seed: 1)
         var (truth, cluster) = ([String: Int](), TopMinutes())
@@ -14,7 +14,7 @@ import Testing
             var node = TopMinutes()
             for minute: UInt64 in [7, 7, 8] {
                 for _ in 0..<20_000 {
-                    // One request in ten is for one of five paths; the others are all different, nearly.
+                    // One request in ten is for one of five paths; the rest are nearly all distinct.
                     let number = random.next() % 10 == 0 ? random.next() % 5 : 5 + random.next() % 1_000_000
                     truth["/\(number)", default: 0] += 1
                     Array("/\(number)".utf8).withUnsafeBytes { table.count(Mixing.mix(number), text: $0) }
@@ -31,7 +31,7 @@ import Testing
         #expect(top.first(5).map(\.key).sorted() == ["/0", "/1", "/2", "/3", "/4"])
     }
 
-    @Test("what is older than five minutes is forgotten")
+    @Test("counts older than five minutes expire")
     func forgetting() {
         var (minutes, traffic) = (TopMinutes(), TopTraffic())
         traffic.clients.counts = ["192.0.2.1": 1]

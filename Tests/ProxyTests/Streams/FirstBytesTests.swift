@@ -3,7 +3,7 @@ import Testing
 
 @testable import Proxy
 
-/// When the handshake with the backend of a TCP stream waits for the client's first bytes.
+/// When a TCP stream delays the backend handshake's final ACK until the client's first bytes.
 @Suite struct FirstBytesTests {
     private static func stage(_ poolKeys: String = "") throws -> Stage {
         let yaml = """
@@ -18,7 +18,7 @@ import Testing
         (try stage.client(), try #require(try stage.accept()))
     }
 
-    /// Plays a stream on which the client speaks first.
+    /// Runs a stream on which the client speaks first.
     private static func ask(on stage: Stage) throws {
         let (client, backend) = try self.stream(on: stage)
         client.send("question")

@@ -20,7 +20,7 @@ import Testing
             }
             .bind(host: "127.0.0.1", port: 0).get()
         let address = try #require(backend.localAddress)
-        // What systemd holds while instances come and go.
+        // The socket that systemd holds while instances start and stop.
         let held = Glibc.socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
         defer { close(held) }
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
@@ -60,7 +60,7 @@ import Testing
         return server
     }
 
-    /// All that a connection brings until its end.
+    /// Connects and reads until the connection closes.
     private func greeting(at address: SocketAddress) async throws -> String {
         let heard = self.group.next().makePromise(of: String.self)
         ClientBootstrap(group: self.group)
@@ -73,7 +73,7 @@ import Testing
     }
 }
 
-/// Says hello and ends.
+/// Sends a greeting and closes.
 private final class Greeter: ChannelInboundHandler, Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -84,7 +84,7 @@ private final class Greeter: ChannelInboundHandler, Sendable {
     }
 }
 
-/// Tells what it has heard when the connection is over.
+/// Reports all received text when the connection closes.
 private final class Ear: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

@@ -3,7 +3,7 @@ import Testing
 @testable import Proxy
 
 @Suite struct StreamStateMachineTests {
-    /// A stream whose backend is there.
+    /// Returns a stream with a connected backend.
     private func open() -> StreamStateMachine {
         var machine = StreamStateMachine()
         machine.arrived()
@@ -20,7 +20,7 @@ import Testing
             #expect(machine.ended(first, isEarly: true) == .finish(first.other))
             #expect(machine.ended(first, isEarly: true) == .none)
             #expect(machine.ended(first.other, isEarly: true) == .finish(first))
-            // Connections whose both directions are over close by themselves, however that looks.
+            // Once both directions have ended, even a close with an error needs no action.
             #expect(machine.closed(first, isBroken: true, isEarly: false) == .none)
             #expect(machine.closed(first.other, isBroken: false, isEarly: false) == .none)
         }
@@ -57,7 +57,7 @@ import Testing
         #expect(machine.ended(.client, isEarly: false) == .none)
         machine.connecting()
         #expect(machine.connected() == .finish(.backend))
-        // The backend's end answers the client's: no reason to ask another.
+        // The backend closes in response to the client's half-close, so there is no retry.
         #expect(machine.ended(.backend, isEarly: true) == .finish(.client))
     }
 

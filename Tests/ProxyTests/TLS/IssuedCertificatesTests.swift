@@ -86,7 +86,7 @@ import Testing
         published.answers["tls-alpn-01 a.test"] = "token.print"
         _ = issued.replace(published)
         let proof = try #require(try self.certificate(shownBy: issued, name: "a.test", protocol: "acme-tls/1"))
-        // The identifier of the extension, which is critical, and the hash as an octet string in another one.
+        // The extension's OID, its critical flag, and the hash in nested octet strings.
         let identifier: [UInt8] = [6, 8, 0x2B, 6, 1, 5, 5, 7, 1, 31, 1, 1, 0xFF, 4, 34, 4, 32]
         let text = proof.map { String(UnicodeScalar($0)) }.joined()
         let wanted = (identifier + SHA256.hash(Array("token.print".utf8))).map { String(UnicodeScalar($0)) }.joined()
@@ -97,7 +97,9 @@ import Testing
         #expect(!issued.awaitsProofs && issued.proof(of: "a.test") == nil)
     }
 
-    /// The certificate that a client gets, in DER, from a listener whose connection ends after the handshake of an authority.
+    /// Returns the DER certificate that a client receives.
+    ///
+    /// An ACME validation connection closes after the handshake.
     private func certificate(shownBy issued: IssuedCertificates, name: String, protocol: String) throws -> [UInt8]? {
         var settings = TLSConfiguration.makeClientConfiguration()
         settings.applicationProtocols = [`protocol`]
@@ -120,7 +122,7 @@ import Testing
         defer {
             for channel in [server, client] {
                 channel.close(promise: nil)
-                // TLS waits some seconds for the other side's last word, which does not come here.
+                // TLS shutdown waits a few seconds for the peer's close_notify, which never arrives here.
                 channel.embeddedEventLoop.advanceTime(by: .minutes(1))
             }
         }

@@ -4,7 +4,7 @@ import Tracing
 @testable import ApusConfiguration
 @testable import Proxy
 
-/// What exchanges tell of themselves, without sockets.
+/// Tracing of exchanges, without sockets.
 @Suite("Spans of exchanges") struct SpanTests {
     private static let trace = "4bf92f3577b34da6a3ce929d0e0e4736"
     private static let parent = "traceparent: 00-\(trace)-00f067aa0ba902b7-01\r\n"
@@ -15,7 +15,7 @@ import Tracing
         "GET /a?b=c HTTP/1.1\r\nHost: a.example\r\n\(fields)\r\n"
     }
 
-    /// A node with these keys of its listener and of the section `traces`.
+    /// Creates a node with these listener keys and `traces` settings.
     private func stage(_ listener: String = "pool: main", sample: String = "100%", pool: String = "") throws -> Stage {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", \(listener)}}
@@ -25,7 +25,7 @@ import Tracing
         return try Stage(try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
     }
 
-    /// The head that a backend gets for a request, which it answers.
+    /// Runs an exchange and returns the head that the backend received.
     private func forwarded(_ request: String, by stage: Stage, answer: String = Self.ok) throws -> String {
         let client = try stage.client()
         client.send(request)
@@ -36,7 +36,7 @@ import Tracing
         return backend.takeText()
     }
 
-    /// The value of the request's only `traceparent`, in its parts.
+    /// Returns the components of the request's only `traceparent`.
     private func context(in head: String) throws -> [String] {
         let lines = head.split(separator: "\r\n").filter { $0.lowercased().hasPrefix("traceparent:") }
         try #require(lines.count == 1, "\(head)")
@@ -72,7 +72,7 @@ import Tracing
     }
 
     @Test(
-        "a trace begins where the client names none, or none that counts",
+        "a new trace starts if traceparent is missing, invalid or ignored",
         arguments: [
             ("", "100%"), (state, "100%"), (parent + parent + state, "100%"), (parent + state, "{parent: ignore}"),
             (parent.replacing("00-", with: "ff-") + state, "100%"),
@@ -88,7 +88,7 @@ import Tracing
     }
 
     @Test(
-        "the header goes before the parent, and that before the share",
+        "the sampling header overrides the parent, which overrides the sampling rate",
         arguments: [
             (parent, "0%", true), ("", "0%", false), ("X-T: 1\r\n", "{share: 0%, header: x-t}", true),
             (parent + "x-t: 0\r\n", "{header: x-t}", false),
@@ -104,7 +104,7 @@ import Tracing
     }
 
     @Test(
-        "where there are no spans, fields of traces pass as they are",
+        "trace headers pass through unchanged when tracing is off",
         arguments: ["pool: main, traces: off", "routes: [{pool: main, traces: off}]"]
     )
     func switchedOff(listener: String) throws {
