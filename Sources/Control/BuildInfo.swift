@@ -1,10 +1,10 @@
 import CVersion
 
 package enum BuildInfo {
-    /// The version, by semantic versioning.
+    /// The semantic version.
     package static let version = String(cString: apus_version())
 
-    /// The Swift version that compiled it; the language offers no exact one, so it is found by comparison.
+    /// The Swift compiler version, found by comparison because the language does not expose it.
     package static var swiftVersion: String {
         #if compiler(>=6.4)
         "6.4 or later"
@@ -19,7 +19,7 @@ package enum BuildInfo {
         #endif
     }
 
-    /// How and for what it was built, such as `release, Linux x86_64`.
+    /// The build mode and platform, such as `release, Linux x86_64`.
     package static var build: String { "\(mode), Linux \(architecture)" }
 
     private static var mode: String {

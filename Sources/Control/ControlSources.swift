@@ -1,62 +1,75 @@
 package import Statistics
 
-/// The functions by which endpoints get reports and carry out commands; Node supplies them.
+/// The callbacks through which admin endpoints get reports and execute commands, supplied by the Node module.
 ///
-/// Control knows nothing of the data plane and the cluster: each function returns a value that was made for the answer,
-/// from counters and snapshots, and may be called from any thread at any time until the server that holds it has ended.
+/// Control does not depend on the data plane or the cluster. Each callback builds its result from counters and
+/// snapshots, and may be called from any thread until the server has stopped.
 package struct ControlSources: Sendable {
-    /// The node as a whole.
+    /// Returns the node's status.
     package var status: @Sendable () async -> StatusReport
     /// Every pool, in the configuration's order.
     package var pools: @Sendable () async -> [PoolReport]
-    /// The backends of a pool that have this name or come from this entry; nil when there is no such pool.
+    /// Returns the backends of a pool that match a name or configured entry, or nil if the pool does not exist.
     package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
-    /// What is wrong with what others than the configuration file add.
+    /// Returns the errors of configuration sources other than the main file.
     package var faults: @Sendable () -> [OriginFault]
-    /// Every member of the cluster that is remembered, this node included, by name; this node alone without a cluster.
+    /// Returns all known members including this node, sorted by name.
+    ///
+    /// A standalone node lists only itself.
     package var members: @Sendable () async -> [MemberReport]
-    /// The cluster with its traffic now; nil when the member that is asked for is not known.
+    /// Returns the cluster's current state and traffic, or nil if the requested member is unknown.
     package var overview: @Sendable (OverviewQuestion) async -> Overview?
-    /// The course of traffic: its history over the last quarter of an hour.
+    /// Returns the traffic history of the last 15 minutes.
     package var courses: @Sendable (CourseQuestion) async -> Courses
-    /// Carries out a command about a backend, at once on this node and soon after on all others.
+    /// Applies a backend override on this node and propagates it to the cluster.
     package var override: @Sendable (BackendCommand) async -> CommandOutcome
-    /// Drains this node (true) or takes that back (false).
+    /// Drains (true) or undrains (false) this node.
     package var nodeDrain: @Sendable (Bool) async -> CommandOutcome
-    /// Has the cluster forget a member of this name that is dead or has left.
+    /// Removes a dead or departed member from the cluster's member list.
     package var forgetMember: @Sendable (String) async -> CommandOutcome
-    /// Has each member find out which others it reaches; nil at a node that takes no part in a cluster.
+    /// Checks connectivity between all members.
+    ///
+    /// Returns nil on a standalone node.
     package var checkMembers: @Sendable () async -> PathsReport?
-    /// What operators added to pools and removed from them, by pool and address.
+    /// Returns the backends that operators added or removed, sorted by pool and address.
     package var additions: @Sendable () async -> [AdditionReport]
-    /// Adds a backend to a pool or removes one, at once on this node and soon after on all others.
+    /// Adds or removes a backend on this node and propagates the change to the cluster.
     package var list: @Sendable (AdditionCommand) async -> AdditionOutcome
-    /// All decisions of operators that hold, by pool and backend.
+    /// Returns all active overrides, sorted by pool and backend.
     package var decisions: @Sendable () async -> [DecisionReport]
-    /// Takes back all decisions about a backend, given by its pool's and its own name.
+    /// Removes all overrides of a backend.
     package var takeBack: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
-    /// Names for which certificates are ordered.
+    /// Returns the state of each ACME-managed name.
     package var certificates: @Sendable () async -> [CertificateReport]
-    /// Has a new certificate ordered for a name.
+    /// Orders a new certificate for a name.
     package var renewCertificate: @Sendable (String) async -> CommandOutcome
-    /// Reads the configuration file anew and applies it, whole or not at all.
+    /// Reloads the configuration file atomically.
     package var reload: @Sendable () async -> ReloadOutcome
-    /// Every metric family but those of the process, which ``AdminServer`` adds itself.
+    /// Returns all metric families except the process metrics, which ``AdminServer`` adds.
     package var metrics: @Sendable () async -> [MetricFamily]
-    /// Whether this node should receive traffic; asked at each probe, so it must be cheap.
+    /// Whether this node should receive traffic.
+    ///
+    /// Called on every probe, so it must be cheap.
     package var readiness: @Sendable () -> ReadinessReport
-    /// Whether this node's host should receive traffic; asked at each probe of a health socket that its instances share, so it
-    /// must be cheap.
+    /// Whether this host should receive traffic.
+    ///
+    /// Called on every probe of the health socket that its instances share, so it must be cheap.
     package var hostReadiness: @Sendable () -> HostReadinessReport
-    /// Whether the process works; asked at each probe, so it must be cheap.
+    /// Whether the process is live.
+    ///
+    /// Called on every probe, so it must be cheap.
     package var live: @Sendable () -> Bool
 
-    /// Nil at a node that has no such routes.
+    /// The handler of the ban routes.
+    ///
+    /// Nil disables them.
     package var bans: (any BanDesk)?
     package var requests: (any RequestDesk)?
     package var rollouts: (any RolloutDesk)?
 
-    /// Gathers the functions; commands that none is given for are refused.
+    /// Creates the handlers.
+    ///
+    /// Commands without a handler are rejected.
     package init(
         status: @escaping @Sendable () async -> StatusReport,
         pools: @escaping @Sendable () async -> [PoolReport],
@@ -71,7 +84,7 @@ package struct ControlSources: Sendable {
         checkMembers: @escaping @Sendable () async -> PathsReport? = { nil },
         additions: @escaping @Sendable () async -> [AdditionReport] = { [] },
         list: @escaping @Sendable (AdditionCommand) async -> AdditionOutcome = { _ in
-            .unavailable("this node takes no commands")
+            .unavailable("this node does not accept commands")
         },
         decisions: @escaping @Sendable () async -> [DecisionReport] = { [] },
         takeBack: @escaping @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome = { _, _ in
@@ -79,7 +92,7 @@ package struct ControlSources: Sendable {
         },
         certificates: @escaping @Sendable () async -> [CertificateReport] = { [] },
         renewCertificate: @escaping @Sendable (String) async -> CommandOutcome = { _ in .noCommands },
-        reload: @escaping @Sendable () async -> ReloadOutcome = { .unavailable("this node takes no commands") },
+        reload: @escaping @Sendable () async -> ReloadOutcome = { .unavailable("this node does not accept commands") },
         metrics: @escaping @Sendable () async -> [MetricFamily],
         readiness: @escaping @Sendable () -> ReadinessReport,
         hostReadiness: @escaping @Sendable () -> HostReadinessReport,

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Control
 
-@Suite("Commands about pools' lists of backends")
+@Suite("Adding and removing backends")
 struct AdditionCommandTests {
     private static let addition = AdditionReport(
         pool: "web",
@@ -15,7 +15,7 @@ struct AdditionCommandTests {
         expiresSeconds: 90.5
     )
 
-    /// Runs a server whose commands come to this, and gives what came and what a client was told.
+    /// Sends commands to a server with a fixed outcome, and returns what it received and what the client got.
     private func send(
         _ outcome: AdditionOutcome,
         _ commands: [AdditionCommand]
@@ -38,7 +38,7 @@ struct AdditionCommandTests {
         return (given.withLock { $0 }, answers)
     }
 
-    @Test("a command arrives whole, and the answer says what holds")
+    @Test("a command reaches the handler intact, and the response has the resulting override")
     func done() async throws {
         let answer = CommandedAddition(
             pool: "web",
@@ -59,7 +59,7 @@ struct AdditionCommandTests {
     }
 
     @Test(
-        "what a node will not do has its status",
+        "each rejected outcome maps to its HTTP status",
         arguments: [
             (.bad("no address"), 400), (.missing("no pool"), 404), (.conflict("configured"), 409),
             (.unavailable("ending"), 503),
@@ -75,7 +75,7 @@ struct AdditionCommandTests {
         #expect(given == status && "\(outcome)".contains(message))
     }
 
-    @Test("what is in force is told with every key")
+    @Test("the report of active changes includes every JSON key")
     func report() async throws {
         var sources = Fixtures.sources()
         var removed = Self.addition
@@ -97,7 +97,7 @@ struct AdditionCommandTests {
         )
         #expect(
             ReportText.additions(additions) == [
-                "POOL  ADDRESS         CHANGE   WEIGHT  ENDS IN  DECIDED ON",
+                "POOL  ADDRESS         CHANGE   WEIGHT  ENDS IN  CREATED ON",
                 "web   10.0.1.10:8000  added         2  1m 30s   lb-1",
                 "web   10.0.1.10:8000  removed       -  -        lb-1",
             ]
@@ -105,7 +105,7 @@ struct AdditionCommandTests {
     }
 
     @Test(
-        "a bad body says what to send",
+        "the error for an invalid body explains the expected format",
         arguments: [
             ("{}", #"address is missing; send an object such as {"address": "10.0.1.10:8000"}"#),
             (#"{"address": 5}"#, #"address is missing; send an object such as {"address": "10.0.1.10:8000"}"#),
@@ -124,14 +124,14 @@ struct AdditionCommandTests {
         }
     }
 
-    @Test("the path of a pool's list", arguments: ["web", "a b", "ä%"])
+    @Test("a pool name round-trips through the backend list path", arguments: ["web", "a b", "ä%"])
     func path(name: String) throws {
         #expect(ListPath.matches(ListPath.text(name)))
         #expect(try ListPath.pool(in: ListPath.text(name)) == name)
     }
 
     @Test(
-        "other paths are not one",
+        "other paths do not match the backend list path",
         arguments: ["/v1/pools/backends", "/v1/pools//backends", "/v1/pools/a/backends/", "/v1/pools/a/b/backends"]
     )
     func otherPath(path: String) {

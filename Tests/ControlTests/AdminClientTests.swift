@@ -6,9 +6,9 @@ import Testing
 
 @testable import Control
 
-@Suite("Asking a node")
+@Suite("Admin API client")
 struct AdminClientTests {
-    @Test("no socket and nobody on a port are an unreachable node")
+    @Test("a missing socket is reported as unreachable")
     func unreachable() async throws {
         try await ServerHarness.withSocketPath { path in
             let error = await failure(of: .unix(path))
@@ -17,7 +17,7 @@ struct AdminClientTests {
         }
     }
 
-    @Test("a port on which nobody listens is an unreachable node")
+    @Test("a refused connection is reported as unreachable")
     func refusedConnection() async throws {
         let port = try RefusingPort()
         defer { withExtendedLifetime(port) {} }
@@ -25,28 +25,28 @@ struct AdminClientTests {
         #expect(await failure(of: endpoint) == .unreachable(address: endpoint.text, reason: "Connection refused"))
     }
 
-    @Test("a path that is too long for a socket is an unreachable node")
+    @Test("an overlong socket path is reported as unreachable")
     func longPath() async throws {
         let endpoint = Endpoint.unix("/" + String(repeating: "a", count: 108))
         let error = await failure(of: endpoint)
         #expect(error == .unreachable(address: endpoint.text, reason: "the path is too long for a socket"))
     }
 
-    @Test("what a node refuses, it says why")
+    @Test("a rejected request carries the node's error message")
     func refused() async throws {
         let error = try await ServerHarness.with(ServerHarness.health()) { await failure(of: $0) }
         #expect(error == .refused(status: 404, message: "no such path: /v1/status"))
     }
 
     @Test(
-        "an answer that is not ours is told from silence",
+        "an invalid response is distinguished from an unreachable node",
         arguments: [
-            ("", "it ended too early"), ("HTTP/1.1 200 OK\r\nContent-Le", "it ended too early"),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n{}", "it ended too early"),
-            ("SSH-2.0-OpenSSH\r\n", "it is not HTTP/1.1 with a length"),
-            ("HTTP/1.1 200 OK\r\n\r\n{}", "it is not HTTP/1.1 with a length"),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "its JSON is not of the expected shape"),
-            ("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc", "its JSON is not of the expected shape"),
+            ("", "the response is truncated"), ("HTTP/1.1 200 OK\r\nContent-Le", "the response is truncated"),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n{}", "the response is truncated"),
+            ("SSH-2.0-OpenSSH\r\n", "not HTTP/1.1 with a Content-Length"),
+            ("HTTP/1.1 200 OK\r\n\r\n{}", "not HTTP/1.1 with a Content-Length"),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", "unexpected JSON structure"),
+            ("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc", "unexpected JSON structure"),
         ]
     )
     func invalidAnswer(bytes: String, reason: String) async throws {
@@ -74,7 +74,7 @@ struct AdminClientTests {
     }
 }
 
-/// Answers the first bytes that come with fixed ones, and closes.
+/// Responds to the first read with fixed bytes, then closes.
 private final class FixedAnswer: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer

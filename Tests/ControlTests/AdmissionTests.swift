@@ -3,9 +3,9 @@ import Testing
 
 @testable import Control
 
-@Suite("Who may change things", .timeLimit(.minutes(3)))
+@Suite("Admin API access control", .timeLimit(.minutes(3)))
 struct AdmissionTests {
-    /// A request without what the connection needs.
+    /// A request without connection-level headers.
     struct Request: Sendable {
         var method = "GET"
         var path = "/v1/status"
@@ -27,7 +27,7 @@ struct AdmissionTests {
     private static let token = "0123456789abcdef"
     private static let report = PathsReport(members: [], passing: 0, faults: [])
 
-    /// Asks, and expects an answer of this status; `fields` are lines of the head, `Host` among them.
+    /// Sends a request with the given header lines, including `Host`, and expects a status.
     private func expect(
         _ status: Int,
         _ request: Request,
@@ -52,7 +52,7 @@ struct AdmissionTests {
         return ServerHarness.admin(endpoint, sources, access: access, tokens: tokens)
     }
 
-    /// Runs `body` with tokens of a file that holds these lines.
+    /// Runs `body` with tokens loaded from a file with these lines.
     private func withTokens(_ lines: String, _ body: (AdminTokens, String) async throws -> Void) async throws {
         try await ServerHarness.withSocketPath { path in
             try ServerHarness.write(lines, to: path)
@@ -63,7 +63,7 @@ struct AdmissionTests {
     // MARK: Browsers
 
     @Test(
-        "a browser may read by a name that nobody else can have made lead here",
+        "browsers may read only through a Host that is safe from DNS rebinding",
         arguments: [
             ("127.0.0.1:9901", 200), ("127.0.0.1", 200), ("[::1]:9901", 200), ("[::1]", 200), ("localhost:9901", 200),
             ("LocalHost", 200), ("lb.example.com:9901", 200), ("LB.example.com", 200), ("evil.example:9901", 403),
@@ -81,7 +81,7 @@ struct AdmissionTests {
     }
 
     @Test(
-        "a page may give commands to the place it is of, and one of a configured place may",
+        "browser commands must be same-origin or come from a configured host",
         arguments: [
             (["Host: 127.0.0.1:9901", "Origin: http://127.0.0.1:9901"], 200),
             (["Host: localhost:9901", "Origin: http://localhost:9901"], 200),
@@ -103,7 +103,7 @@ struct AdmissionTests {
         }
     }
 
-    @Test("who is no browser may name anything", arguments: ["apus", "lb-1.internal:9901", "evil.example"])
+    @Test("non-browser clients may send any Host", arguments: ["apus", "lb-1.internal:9901", "evil.example"])
     func others(host: String) async throws {
         try await ServerHarness.with(server()) { endpoint in
             for request in [Request.status, .metrics, .ready] + Request.openCommands {
@@ -114,7 +114,7 @@ struct AdmissionTests {
 
     // MARK: Tokens
 
-    @Test("without a token TCP takes the first commands, and a Unix socket all")
+    @Test("without a token, TCP accepts only legacy commands and a Unix socket accepts all")
     func withoutToken() async throws {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(server(ServerHarness.loopback, .init(otherAddresses: [.unix(path)]))) { tcp in
@@ -130,7 +130,7 @@ struct AdmissionTests {
         }
     }
 
-    @Test("with a file of tokens TCP answers who has one, but for the probes")
+    @Test("with a token file, TCP requires a token for everything except probes")
     func token() async throws {
         let all = [Request.status, .metrics] + Request.openCommands + Request.laterCommands
         try await withTokens("# of the operators\n\(Self.token)\n\nsecond\n") { tokens, _ in
@@ -148,7 +148,7 @@ struct AdmissionTests {
         }
     }
 
-    @Test("a client with a token is answered, and one without learns what to do")
+    @Test("a client with a token succeeds, and one without gets a remedy")
     func client() async throws {
         try await withTokens(Self.token) { tokens, _ in
             try await ServerHarness.with(server(tokens: tokens)) { endpoint in
@@ -158,7 +158,7 @@ struct AdmissionTests {
                     #expect(status == Fixtures.status && report == Self.report)
                     let refusal = AdminClientError.refused(
                         status: 401,
-                        message: "a token of this node's admin.token_file is needed; apus takes it from --token-file"
+                        message: "a token from this node's admin.token_file is required; pass it with --token-file"
                     )
                     #expect(throws: refusal) { try AdminClient(of: endpoint).status() }
                 }
@@ -171,7 +171,7 @@ struct AdmissionTests {
         }
     }
 
-    @Test("tokens that were read anew count once they are put in force")
+    @Test("reloaded tokens take effect only when activated")
     func readAnew() async throws {
         try await withTokens("old") { tokens, path in
             try ServerHarness.write("new", to: path)
@@ -185,7 +185,7 @@ struct AdmissionTests {
         }
     }
 
-    @Test("commands may go by Unix sockets alone; a token does not change that")
+    @Test("commands can be restricted to Unix sockets, even for clients with a token")
     func socketOnly() async throws {
         try await withTokens(Self.token) { tokens, path in
             let socket = Endpoint.unix(path + "ocket")
@@ -207,7 +207,7 @@ struct AdmissionTests {
 
     // MARK: Metrics
 
-    @Test("the address for metrics tells them and nothing else")
+    @Test("the metrics server serves only metrics")
     func metrics() async throws {
         let server = MetricsServer(
             endpoint: ServerHarness.loopback,

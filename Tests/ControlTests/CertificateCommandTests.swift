@@ -28,7 +28,7 @@ struct CertificateCommandTests {
         ),
     ]
 
-    @Test("all are listed, and a request arrives with the name as it was given")
+    @Test("certificates are listed, and a renewal reaches the handler with its name")
     func renewal() async throws {
         let asked = Mutex<[String]>([])
         var sources = Fixtures.sources()
@@ -57,13 +57,13 @@ struct CertificateCommandTests {
         #expect(status == 404)
     }
 
-    @Test("operators read who is at work, and why there is none")
+    @Test("the table shows which member is ordering and why an order failed")
     func text() {
         #expect(
             ReportText.certificates(Self.certificates) == [
-                "NAME         EXPIRES IN  NEXT ORDER IN  ISSUER  PROOF   STATE",
-                "*.a.example  1d 0h       now            CN=E7   dns-01  lb-2 is ordering it",
-                "b.example    -           1m 0s          -       -       failed once: no address",
+                "NAME         EXPIRES IN  NEXT ORDER IN  ISSUER  CHALLENGE  STATE",
+                "*.a.example  1d 0h       now            CN=E7   dns-01     lb-2 is ordering it",
+                "b.example    -           1m 0s          -       -          failed once: no address",
             ]
         )
     }

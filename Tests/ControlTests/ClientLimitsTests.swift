@@ -9,9 +9,9 @@ import Testing
 
 @testable import Control
 
-@Suite("Clients that hold a connection", .timeLimit(.minutes(3)))
+@Suite("Slow and idle control clients", .timeLimit(.minutes(3)))
 struct ClientLimitsTests {
-    /// Sends until the server has closed the connection, and gives what the system said.
+    /// Sends until the server closes the connection, and returns the system error.
     private func sendUntilClosed(
         _ first: String,
         _ rest: String,
@@ -33,7 +33,7 @@ struct ClientLimitsTests {
         }
     }
 
-    /// A connection whose time is the test's own.
+    /// Creates an embedded channel whose clock the test controls.
     private func connect(_ first: any ChannelHandler...) throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(handlers: first)
         let limits = ConnectionHandler.Limits(idle: .seconds(20), exchange: .seconds(5), bodySize: 10)
@@ -44,9 +44,9 @@ struct ClientLimitsTests {
         return channel
     }
 
-    @Test("one that asks and never reads the answers gives its place up")
+    @Test("a client that never reads its responses is disconnected")
     func neverReads() async throws {
-        // More than the buffers of both ends hold: to fill them by short answers takes a busy machine minutes.
+        // Exceeds both socket buffers. Filling them with small responses takes minutes on a busy machine.
         let text = String(repeating: "a", count: 32 << 20)
         let long = RouteTable.Entry(method: .GET, path: .exactly("/long"), use: .report) { _ in
             .text(text, type: "text/plain")
@@ -56,7 +56,7 @@ struct ClientLimitsTests {
         #expect(code == ECONNRESET || code == EPIPE)
     }
 
-    @Test("another request now and then gives it no more time")
+    @Test("further requests do not extend the write timeout")
     func asksOn() throws {
         let channel = try self.connect(AnswersUntaken())
         let request = ByteBuffer(string: "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -69,7 +69,7 @@ struct ClientLimitsTests {
     }
 
     @Test(
-        "one that sends byte by byte has as long as any other",
+        "sending byte by byte does not extend the timeout",
         arguments: [
             ("", "GET /livez HTTP/1.1\r\nHost: a\r\nX-Filler: aaaaaaaaaa", 20),
             ("PUT /v1/node HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\n", "aaaaaaaaa", 5),
@@ -88,7 +88,7 @@ struct ClientLimitsTests {
         #expect(lasted == seconds)
     }
 
-    @Test("one whose requests are answered stays")
+    @Test("an active keep-alive connection stays open")
     func stays() throws {
         let channel = try self.connect()
         for _ in 0..<3 {
@@ -101,7 +101,7 @@ struct ClientLimitsTests {
     }
 
     @Test(
-        "one that wants another protocol is answered, and nothing more is taken from it",
+        "an upgrade request gets a response, and further input is ignored",
         arguments: ["", "Connection: upgrade\r\n"]
     )
     func upgrade(connection: String) async throws {
@@ -114,7 +114,7 @@ struct ClientLimitsTests {
         #expect(code == ECONNRESET || code == EPIPE)
     }
 
-    /// A server with one place.
+    /// A server with a connection limit of one.
     private func narrowServer(_ routes: [RouteTable.Entry]) -> ControlServer {
         ControlServer(
             name: "test",
@@ -126,7 +126,9 @@ struct ClientLimitsTests {
         )
     }
 
-    /// Whether the server closes a connection; what it has not read by then makes that a reset.
+    /// Whether the server closes the connection.
+    ///
+    /// Unread input turns the close into a reset.
     private func isClosed(_ socket: borrowing BlockingSocket) throws -> Bool {
         do {
             return try socket.receive().isEmpty
@@ -138,7 +140,7 @@ struct ClientLimitsTests {
     private static let request = "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n"
 
     @Test(
-        "a silent one gives way to a new one, whatever it said before",
+        "an idle connection is evicted for a new one, whatever it sent before",
         arguments: ["", "GET /livez HT", "PUT /x HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n", request]
     )
     func silent(said: String) async throws {
@@ -156,7 +158,7 @@ struct ClientLimitsTests {
         }
     }
 
-    @Test("one whose answer is being made keeps its place, and a new one waits for it")
+    @Test("a connection with a pending response is not evicted, and the new client waits")
     func asking() async throws {
         let (begun, begin) = AsyncStream.makeStream(of: Void.self)
         let (released, release) = AsyncStream.makeStream(of: Void.self)
@@ -187,7 +189,7 @@ struct ClientLimitsTests {
         }
     }
 
-    @Test("those that have never asked give way first, then those that are silent for longest")
+    @Test("unused connections are evicted first, then those idle longest")
     func order() {
         var silent = SilentConnections<String>()
         for id in ["a", "b", "c", "d", "e"] { silent.insert(id, hasAsked: false) }
@@ -200,14 +202,14 @@ struct ClientLimitsTests {
         while let id = silent.removeFirst() { order.append(id) }
         #expect(order == ["c", "d", "b", "a"])
         #expect(silent.isEmpty)
-        // Many silences of one connection.
+        // Many idle periods on one connection.
         for _ in 0..<1_000 { silent.insert("a", hasAsked: true) }
         let (first, second) = (silent.removeFirst(), silent.removeFirst())
         #expect(first == "a" && second == nil)
     }
 }
 
-/// The client's end of a connection on which nothing is taken: what is written stays so.
+/// Simulates a client that never reads, so writes never complete.
 private final class AnswersUntaken: ChannelOutboundHandler {
     typealias OutboundIn = ByteBuffer
 

@@ -7,7 +7,7 @@ struct CommandBodyTests {
     private static let path = BackendPath(pool: "a", backend: "b")
 
     @Test(
-        "a command is an object",
+        "valid command bodies are parsed",
         arguments: [
             (#"{"weight": 0}"#, .weight(0), nil), (#"{"weight": 256}"#, .weight(256), nil),
             (#" {"weight" : null}"#, .weight(nil), nil), (#"{"drain": true}"#, .drain(true), nil),
@@ -21,17 +21,17 @@ struct CommandBodyTests {
         #expect(try CommandBody.command(Array(body.utf8), about: Self.path) == command)
     }
 
-    @Test("a decision may stay when its backend leaves the lists")
+    @Test("keep makes an override outlast service discovery")
     func kept() throws {
         let read = try CommandBody.command(Array(#"{"drain": true, "keep": true}"#.utf8), about: Self.path)
         #expect(read == BackendCommand(pool: "a", backend: "b", change: .drain(true), isKept: true))
     }
 
     @Test(
-        "what is no command says why",
+        "an invalid body gets a specific error",
         arguments: [
-            ("", #"the body is no JSON; send an object such as {"weight": 2} or {"drain": true}"#),
-            ("{", #"the body is no JSON; send an object such as {"weight": 2} or {"drain": true}"#),
+            ("", #"the body is not valid JSON; send an object such as {"weight": 2} or {"drain": true}"#),
+            ("{", #"the body is not valid JSON; send an object such as {"weight": 2} or {"drain": true}"#),
             ("[1]", #"must be an object such as {"weight": 2} or {"drain": true}"#),
             ("null", #"must be an object such as {"weight": 2} or {"drain": true}"#),
             ("{}", "must have exactly one of weight and drain"),
@@ -47,18 +47,18 @@ struct CommandBodyTests {
             (#"{"drain": 1}"#, "drain must be true or false"), (#"{"drain": null}"#, "drain must be true or false"),
             (
                 #"{"drain": false, "expires": "1h"}"#,
-                "expires goes with a weight or with drain: true, not with what takes one back; so does keep"
+                "expires and keep require a weight or drain: true; omit them when clearing an override"
             ),
             (
                 #"{"weight": null, "expires": "1h"}"#,
-                "expires goes with a weight or with drain: true, not with what takes one back; so does keep"
+                "expires and keep require a weight or drain: true; omit them when clearing an override"
             ),
             (
                 #"{"weight": null, "keep": true}"#,
-                "expires goes with a weight or with drain: true, not with what takes one back; so does keep"
+                "expires and keep require a weight or drain: true; omit them when clearing an override"
             ),
             (#"{"drain": true, "keep": 1}"#, "keep must be true or false"),
-            (#"{"drain": true, "keep": true, "expires": "1h"}"#, "expires and keep exclude each other"),
+            (#"{"drain": true, "keep": true, "expires": "1h"}"#, "expires and keep are mutually exclusive"),
             (#"{"drain": true, "expires": 60}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),
             (#"{"drain": true, "expires": "0s"}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),
             (#"{"drain": true, "expires": "soon"}"#, #"expires must be a duration such as "30m" or "1h", 1s to 8760h"#),
@@ -70,7 +70,7 @@ struct CommandBodyTests {
         }
     }
 
-    @Test("a deep body is refused")
+    @Test("a deeply nested body is rejected")
     func deep() {
         let body = #"{"weight":"# + String(repeating: #"{"a":"#, count: 10_000)
         #expect(throws: CommandBody.Problem.self) { try CommandBody.command(Array(body.utf8), about: Self.path) }
@@ -78,7 +78,7 @@ struct CommandBodyTests {
         #expect(throws: CommandBody.Problem.self) { try CommandBody.command(Array(closed.utf8), about: Self.path) }
     }
 
-    @Test("a node is drained or not")
+    @Test("the node drain body is parsed")
     func node() throws {
         #expect(try CommandBody.drain(Array(#"{"drain": true}"#.utf8)))
         #expect(try !CommandBody.drain(Array(#"{"drain": false}"#.utf8)))
@@ -88,7 +88,7 @@ struct CommandBodyTests {
     }
 
     @Test(
-        "what a client writes, a node reads",
+        "commands round-trip through their JSON body",
         arguments: [
             .init(pool: "a", backend: "b", change: .weight(7)), .init(pool: "a", backend: "b", change: .weight(nil)),
             .init(pool: "a", backend: "b", change: .drain(false)),
@@ -101,7 +101,7 @@ struct CommandBodyTests {
     }
 
     @Test(
-        "names survive the path",
+        "names round-trip through the path",
         arguments: [
             "one", "10.0.1.10:8000", "unix:/run/app.sock", "[fe80::1%eth0]:80", "a b", "ä", "%2F", "/", "a/backends/b",
         ]
@@ -113,7 +113,7 @@ struct CommandBodyTests {
         #expect(BackendPath.matches(path.text))
     }
 
-    @Test("a slash of a backend's name may stand as it is")
+    @Test("a backend name may contain an unescaped slash")
     func plainSlash() throws {
         #expect(
             try BackendPath("/v1/pools/api/backends/unix:/run/app.sock")
@@ -122,7 +122,7 @@ struct CommandBodyTests {
     }
 
     @Test(
-        "a path of another form is not one of a backend",
+        "other paths do not match the backend path",
         arguments: [
             "/", "/v1/pools", "/v1/pools/api", "/v1/pools/api/backends", "/v1/pools/api/backends/",
             "/v1/pools//backends/a", "/v1/pools/api/backend/a", "/v2/pools/api/backends/a",
@@ -133,7 +133,7 @@ struct CommandBodyTests {
         #expect(!BackendPath.matches(path))
     }
 
-    @Test("what is not percent-encoded UTF-8 is told", arguments: ["%", "%4", "%zz", "a%2", "%ff", "%C3", "%+1"])
+    @Test("invalid percent-encoding is rejected", arguments: ["%", "%4", "%zz", "a%2", "%ff", "%C3", "%+1"])
     func badEncoding(name: String) {
         #expect(throws: CommandBody.Problem.self) { try BackendPath("/v1/pools/api/backends/\(name)") }
         #expect(throws: CommandBody.Problem.self) { try BackendPath("/v1/pools/\(name)/backends/a") }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Control
 
-/// Keeps the commands a node was given.
+/// Records the commands that a node receives.
 private final class Commands: Sendable {
     private let backends = Mutex<[BackendCommand]>([])
     private let drains = Mutex<[Bool]>([])
@@ -13,7 +13,7 @@ private final class Commands: Sendable {
 
     var given: [BackendCommand] { backends.withLock { $0 } }
     var drained: [Bool] { drains.withLock { $0 } }
-    /// The names of the pools that were asked for; nil for all of them.
+    /// The names of the queried pools, with nil for a query of all pools.
     var askedPools: [String?] { names.withLock { $0 } }
 
     func sources(_ outcome: CommandOutcome = .done) -> ControlSources {
@@ -42,7 +42,7 @@ private final class Commands: Sendable {
 
 @Suite("Commands over the admin endpoint")
 struct CommandServerTests {
-    @Test("a client's command arrives whole, and the backend comes back")
+    @Test("a command reaches the handler intact, and the response has the backend")
     func override() async throws {
         let commands = Commands()
         let sent = [
@@ -56,11 +56,11 @@ struct CommandServerTests {
             answers.map(\.backend)
                 == [Fixtures.pools[0].backends[0], Fixtures.pools[0].backends[1], Fixtures.pools[0].backends[1]]
         )
-        // Otherwise a command takes seconds at a node with thousands of pools.
+        // Querying all pools would take seconds on a node with thousands of them.
         #expect(Set(commands.askedPools) == ["api"])
     }
 
-    @Test("a node drains and comes back")
+    @Test("a node can be drained and undrained")
     func node() async throws {
         let commands = Commands()
         let answers = try await with(commands.sources()) { client in
@@ -70,12 +70,12 @@ struct CommandServerTests {
         #expect(answers == [Fixtures.status, Fixtures.status])
     }
 
-    @Test("members are asked for")
+    @Test("members are listed")
     func members() async throws {
         #expect(try await with(Fixtures.sources()) { try $0.members() } == Fixtures.members)
     }
 
-    @Test("a member is forgotten by its name, whatever that holds", arguments: ["lb-1", "lb-1~2", "a b/c%", "ö"])
+    @Test("a member can be forgotten whatever characters its name has", arguments: ["lb-1", "lb-1~2", "a b/c%", "ö"])
     func forget(name: String) async throws {
         let names = Mutex<[String]>([])
         let sources = Fixtures.sources(forgetMember: { name in
@@ -86,7 +86,7 @@ struct CommandServerTests {
         #expect(names.withLock { $0 } == [name])
     }
 
-    @Test("why a member is not forgotten is told")
+    @Test("a failure to forget a member carries the reason")
     func notForgotten() async throws {
         let refusal = try await with(Fixtures.sources(forgetMember: { _ in .conflict("it lives") })) { client in
             failure { try client.forgetMember("lb-1") }
@@ -94,7 +94,7 @@ struct CommandServerTests {
         #expect(refusal == .refused(status: 409, message: "it lives"))
     }
 
-    @Test("which members reach which is asked for, and a node without a cluster says that it has none")
+    @Test("the connectivity check returns its report, or an error on a standalone node")
     func check() async throws {
         let report = PathsReport(
             members: [.init(name: "lb-1", address: "10.0.0.5:7946", answer: .older)],
@@ -110,10 +110,10 @@ struct CommandServerTests {
                 + "\n"
         )
         let refusal = try await with(Fixtures.sources()) { client in failure { _ = try client.checkMembers() } }
-        #expect(refusal == .refused(status: 503, message: "this node takes no part in a cluster now"))
+        #expect(refusal == .refused(status: 503, message: "this node is not currently in a cluster"))
     }
 
-    @Test("what was decided about a backend that is gone can be taken back")
+    @Test("an override of a removed backend can be cleared")
     func gone() async throws {
         let commands = Commands()
         let sent = [
@@ -124,7 +124,7 @@ struct CommandServerTests {
         #expect(commands.given == sent && answers.map(\.backend) == [nil, nil])
     }
 
-    @Test("a decision that a restart may undo is done, and the answer says why")
+    @Test("an override that was not persisted succeeds, and the response has the reason")
     func notKept() async throws {
         let command = BackendCommand(pool: "api", backend: "one", change: .drain(true))
         let kept = try await with(Commands().sources()) { try $0.send(command) }
@@ -138,7 +138,7 @@ struct CommandServerTests {
         #expect(answer.contains(#""not_kept":"the disk is full""#))
     }
 
-    @Test("what does not exist is 404, and no command")
+    @Test("an unknown pool or backend gets 404, and no command runs")
     func missing() async throws {
         let commands = Commands()
         let failures = try await with(commands.sources()) { client in
@@ -156,10 +156,10 @@ struct CommandServerTests {
     }
 
     @Test(
-        "what a node will not do has its status",
+        "each rejected outcome maps to its HTTP status",
         arguments: [
-            (.missing("gone"), 404, "gone"), (.conflict("the node is ending"), 409, "the node is ending"),
-            (.unavailable("too many"), 503, "too many"), (.noCommands, 503, "this node takes no commands"),
+            (.missing("gone"), 404, "gone"), (.conflict("the node is shutting down"), 409, "the node is shutting down"),
+            (.unavailable("too many"), 503, "too many"), (.noCommands, 503, "this node does not accept commands"),
         ] as [(CommandOutcome, Int, String)]
     )
     func outcomes(outcome: CommandOutcome, status: Int, message: String) async throws {
@@ -174,7 +174,7 @@ struct CommandServerTests {
     }
 
     @Test(
-        "a body of another type is refused before it is read",
+        "a non-JSON Content-Type is rejected before the body is parsed",
         arguments: ["text/plain", "application/x-www-form-urlencoded", "application/jsonx", ""]
     )
     func wrongType(type: String) async throws {
@@ -194,7 +194,7 @@ struct CommandServerTests {
         #expect(commands.given.isEmpty && commands.drained.isEmpty)
     }
 
-    @Test("a type may have parameters", arguments: ["application/json; charset=utf-8", "Application/JSON;x=1"])
+    @Test("Content-Type may have parameters", arguments: ["application/json; charset=utf-8", "Application/JSON;x=1"])
     func typeWithParameters(type: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             try await put("/v1/pools/api/backends/one", #"{"drain": true}"#, type: type, $0)
@@ -203,14 +203,14 @@ struct CommandServerTests {
         #expect(answer.contains(#""pool":"api""#))
     }
 
-    @Test("what is wrong with a command is told", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
+    @Test("an invalid command gets 400 with the reason", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
     func badBody(path: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, #"{"drain": 1}"#, $0) }
         #expect(answer.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
         #expect(answer.hasSuffix(#"{"error":{"message":"drain must be true or false"}}"# + "\n"))
     }
 
-    @Test("a path that is badly encoded is told")
+    @Test("a badly encoded path gets 400")
     func badPath() async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             try await put("/v1/pools/api/backends/%zz", #"{"drain": true}"#, $0)
@@ -218,7 +218,7 @@ struct CommandServerTests {
         #expect(answer.hasPrefix("HTTP/1.1 400 Bad Request\r\n"))
     }
 
-    @Test("a large body is refused", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
+    @Test("an oversized body gets 413", arguments: ["/v1/pools/api/backends/one", "/v1/node"])
     func largeBody(path: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             let head = "PUT \(path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
@@ -228,7 +228,7 @@ struct CommandServerTests {
     }
 
     @Test(
-        "a path that takes commands answers no other methods",
+        "command paths reject other methods",
         arguments: [
             ("/v1/pools/api/backends/one", "put, delete"), ("/v1/pools/api/backends/a%2Fb", "put, delete"),
             ("/v1/pools/x/backends/a/b", "put, delete"), ("/v1/pools/api/backends", "post"), ("/v1/node", "put"),
@@ -246,19 +246,19 @@ struct CommandServerTests {
         for answer in answers {
             #expect(answer.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
             #expect(answer.lowercased().contains("\r\nallow: \(allowed)\r\n"))
-            // A browser that asks whether a foreign page may send a command hears nothing that allows it.
+            // A CORS preflight must not be granted.
             #expect(!answer.lowercased().contains("access-control-"))
         }
     }
 
-    @Test("paths beside commands do not exist", arguments: ["/v1/pools/api", "/v1/pools/api/backends/", "/v1/nodes"])
+    @Test("paths similar to command paths get 404", arguments: ["/v1/pools/api", "/v1/pools/api/backends/", "/v1/nodes"])
     func noSuchPath(path: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) { try await put(path, "{}", $0) }
         #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
         #expect(answer.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
     }
 
-    @Test("the health endpoint takes no commands")
+    @Test("the health endpoint has no command routes")
     func health() async throws {
         let answer = try await ServerHarness.with(ServerHarness.health()) {
             try await put("/v1/node", #"{"drain": true}"#, $0)
@@ -266,7 +266,7 @@ struct CommandServerTests {
         #expect(answer.hasPrefix("HTTP/1.1 404 Not Found\r\n"))
     }
 
-    /// Asks on a Unix socket, which takes all commands.
+    /// Runs a client over a Unix socket, which accepts all commands.
     private func with<Result: Sendable>(
         _ sources: ControlSources,
         _ body: @escaping @Sendable (AdminClient) throws -> Result

@@ -5,14 +5,14 @@ import Testing
 
 @testable import Control
 
-@Suite("Paths, bodies and answers of the admin API at random")
+@Suite("Admin API fuzz tests")
 struct CommandTrials {
     private static let names = [
         "api", "one", "10.0.1.10:8000", "unix:/run/a.sock", "[::1]:80", "a b", "ä", "%2F", "/", "%", "\n", "?", "#",
         "backends",
     ]
 
-    @Test("names survive every path that is written, and other paths are read as they are written anew")
+    @Test("names round-trip through paths, and any parsed path re-encodes consistently")
     func paths() async throws {
         try await tryInputs(2_000) { maker in
             let name = maker.text(of: Self.names, below: 4)
@@ -45,7 +45,7 @@ struct CommandTrials {
         "\"1s\"", " ",
     ]
 
-    @Test("a body is a command within its limits, which is written and read alike, or says why not")
+    @Test("a body parses to a valid command that round-trips, or fails with an error")
     func bodies() async throws {
         var taken = 0
         try await tryInputs(1_500) { maker in
@@ -66,7 +66,7 @@ struct CommandTrials {
         #expect(taken > 100, "there are good ones")
     }
 
-    @Test("every request has an answer, and only a good one gives a command")
+    @Test("every request gets a response, and only valid ones run a command")
     func requests() async throws {
         let given = Given()
         let sources = Fixtures.sources(
@@ -103,7 +103,7 @@ struct CommandTrials {
                 "\(method) \(path)"
             )
             for command in commands {
-                // What takes a decision back may be about a backend that is gone.
+                // A command that clears an override may name a backend that is gone.
                 let isKnown = command.pool == "api" && ["one", "two"].contains(command.backend)
                 try #require(isKnown || command.change.isReset, "\(command)")
             }
@@ -114,7 +114,7 @@ struct CommandTrials {
         let commands = Mutex<[BackendCommand]>([])
     }
 
-    @Test("an answer is whole, or it is none")
+    @Test("a response parses completely or not at all")
     func answers() async throws {
         let answer = "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 13\r\n\r\n{\"live\":true}"
         let pieces = [
@@ -130,7 +130,7 @@ struct CommandTrials {
         }
     }
 
-    @Test("a process's numbers are found whatever its name is")
+    @Test("/proc stat fields are parsed for any process name")
     func processes() async throws {
         try await tryInputs(500) { maker in
             let name = maker.text(of: ["a", ")", "(", " ", "1", "\n", ") S 1", "é"], below: 8)

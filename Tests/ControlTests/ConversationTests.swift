@@ -6,9 +6,9 @@ import Testing
 
 @testable import Control
 
-@Suite("What HTTP clients rely on", .timeLimit(.minutes(3)))
+@Suite("HTTP conformance of the control server", .timeLimit(.minutes(3)))
 struct ConversationTests {
-    /// Commands that the node was given.
+    /// Records the commands that the node receives.
     private final class Commands: Sendable {
         private let given = Mutex<[BackendCommand]>([])
 
@@ -26,13 +26,13 @@ struct ConversationTests {
     }
 
     private static let path = "/v1/pools/api/backends/one"
-    private static let live = #"{"checks":{"process":{"detail":"the process answers","ok":true}},"live":true}"# + "\n"
+    private static let live = #"{"checks":{"process":{"detail":"the process is responsive","ok":true}},"live":true}"# + "\n"
 
     private func ask(_ request: String) async throws -> String {
         try await ServerHarness.with(ServerHarness.admin()) { try await ServerHarness.exchange(request, with: $0) }
     }
 
-    /// The bodies of answers that came one after another, by their lengths.
+    /// Splits consecutive responses by `Content-Length` and returns their bodies.
     private func bodies(_ text: String) throws -> [String] {
         var bodies: [String] = []
         var rest = Substring(text)
@@ -47,7 +47,7 @@ struct ConversationTests {
         return bodies
     }
 
-    @Test("an answer has these fields and no others")
+    @Test("a response has exactly the expected headers")
     func fields() async throws {
         let answer = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         let head = answer.split(separator: "\r\n").dropLast()
@@ -57,7 +57,7 @@ struct ConversationTests {
         #expect(answer.contains(/Date: [MTWFS][a-z]{2}, [0-9]{2} [A-Z][a-z]{2} [0-9]{4} [0-9:]{8} GMT/))
     }
 
-    @Test("requests that come together are answered in their order, and none beyond the last")
+    @Test("pipelined requests get responses in order, and none after the closing request")
     func pipelining() async throws {
         let answers = try await ask(
             "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -73,7 +73,7 @@ struct ConversationTests {
         #expect(bodies[3] == #"{"error":{"message":"no such path: /v1/pool"}}"# + "\n")
     }
 
-    @Test("no answer to HEAD has a body, so that the next one is found", arguments: ["/livez", "/nowhere", "/v1/node"])
+    @Test("HEAD responses have no body", arguments: ["/livez", "/nowhere", "/v1/node"])
     func head(path: String) async throws {
         let answers = try await ask(
             "HEAD \(path) HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -84,7 +84,7 @@ struct ConversationTests {
     }
 
     @Test(
-        "a connection stays open as its client wishes",
+        "keep-alive follows the HTTP version and the Connection header",
         arguments: [
             ("HTTP/1.1", "", true), ("HTTP/1.1", "Connection: close\r\n", false),
             ("HTTP/1.1", "Connection: TE, Close\r\n", false), ("HTTP/1.0", "", false),
@@ -104,7 +104,7 @@ struct ConversationTests {
         }
     }
 
-    @Test("a client that has closed its side is answered")
+    @Test("a half-closed client still gets its response")
     func halfClosed() async throws {
         try await ServerHarness.withSocketPath { path in
             let answers = try await ServerHarness.with(ServerHarness.admin(.unix(path))) { _ in
@@ -128,7 +128,7 @@ struct ConversationTests {
         }
     }
 
-    @Test("a body in chunks arrives whole")
+    @Test("a chunked body is reassembled")
     func chunks() async throws {
         let commands = Commands()
         let answer = try await ServerHarness.with(commands.admin) {
@@ -142,7 +142,7 @@ struct ConversationTests {
         #expect(commands.all == [BackendCommand(pool: "api", backend: "one", change: .weight(3))])
     }
 
-    @Test("chunks that are too much together are refused")
+    @Test("a chunked body over the size limit is rejected")
     func largeChunks() async throws {
         let commands = Commands()
         let chunk = "8000\r\n\(String(repeating: " ", count: 32_768))\r\n"
@@ -155,11 +155,11 @@ struct ConversationTests {
         }
         #expect(answer.hasPrefix("HTTP/1.1 413 "))
         #expect(answer.contains("\r\nConnection: close\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"the body may have 65536 bytes at most"}}"# + "\n"))
+        #expect(answer.hasSuffix(#"{"error":{"message":"the request body exceeds 65536 bytes"}}"# + "\n"))
         #expect(commands.all.isEmpty)
     }
 
-    @Test("a client that asks before it sends a body is told to go on, or that it is too large")
+    @Test("Expect: 100-continue gets 100, or 413 for an oversized body")
     func expectation() async throws {
         let commands = Commands()
         let head = "PUT \(Self.path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nExpect: 100-continue\r\n"
@@ -178,7 +178,7 @@ struct ConversationTests {
     }
 
     @Test(
-        "names of backends may hold what a path may not",
+        "backend names may contain reserved characters",
         arguments: ["[2001:db8::1]:80", "unix:/run/a b.sock", "50%", "a/../b", "a?b#c", "näme"]
     )
     func encodedNames(name: String) async throws {
@@ -191,7 +191,7 @@ struct ConversationTests {
     }
 
     @Test(
-        "a path is found as clients write it",
+        "routing tolerates queries, extra slashes and absolute-form targets",
         arguments: ["/livez?verbose", "/livez/", "//livez", "http://x/livez", "http://x:1/livez?a=/b"]
     )
     func paths(target: String) async throws {
@@ -200,7 +200,7 @@ struct ConversationTests {
     }
 
     @Test(
-        "what is no HTTP is answered 400, after the requests before it",
+        "malformed HTTP gets 400 after the preceding responses",
         arguments: [
             "hello\r\n\r\n", "\u{16}\u{3}\u{1}\u{2}", "GET /livez\r\n\r\n", "GET /livez HTTP/1.1\r\nHost x\r\n\r\n",
             "GET /livez HTTP/1.1\r\nContent-Length: x\r\n\r\n", "GET /livez HTTP/9.9\r\n\r\n",
@@ -215,7 +215,7 @@ struct ConversationTests {
         #expect(answers.hasSuffix(Self.live + refusal))
     }
 
-    @Test("an answer in progress is given while the server ends")
+    @Test("an in-flight response completes during shutdown")
     func answersWhileEnding() async throws {
         let begun = AsyncStream<Void>.makeStream()
         let ended = AsyncStream<Void>.makeStream()

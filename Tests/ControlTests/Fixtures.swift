@@ -1,7 +1,7 @@
 import Control
 import Statistics
 
-/// Reports with a value in every key.
+/// Sample reports with every key populated.
 enum Fixtures {
     static let ready = ReadinessReport(checks: [
         "listeners": .init(ok: true, detail: "1 of 1 open"), "drain": .init(ok: true, detail: "not draining"),

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Control
 
-@Suite("Documents of JSON")
+@Suite("JSON encoding")
 struct JSONWriterTests {
-    /// What reports are made of, with the keys out of order.
+    /// Has every value type that reports use, with unsorted keys.
     private struct Everything: Encodable {
         var texts = ["z": "a/b", "a\"": "\\ \u{8}\u{C}\r\n\t\u{1}", "": "é", "é": "", "b": "👩‍💻"]
         var numbers = [0, -0.5, 1e300, .leastNonzeroMagnitude, 100, 0.1, .pi]
@@ -29,7 +29,7 @@ struct JSONWriterTests {
         var a: String?
     }
 
-    /// Containers within containers, as programs write them by hand.
+    /// Encodes nested containers manually.
     private struct Nested: Encodable {
         enum CodingKeys: String, CodingKey { case z, list, a }
 
@@ -47,7 +47,7 @@ struct JSONWriterTests {
         }
     }
 
-    @Test("each value is written as Foundation's encoder writes it")
+    @Test("the output matches Foundation's encoder")
     func likeFoundation() throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -55,7 +55,7 @@ struct JSONWriterTests {
         #expect(String(decoding: try JSONDocument.encode(Everything()), as: UTF8.self) == expected + "\n")
     }
 
-    @Test("a number that JSON has no form for is refused", arguments: [Double.nan, .infinity, -.infinity])
+    @Test("infinity and NaN are rejected", arguments: [Double.nan, .infinity, -.infinity])
     func notFinite(number: Double) {
         #expect(throws: EncodingError.self) { try JSONDocument.encode([number]) }
     }

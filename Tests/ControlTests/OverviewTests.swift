@@ -4,7 +4,7 @@ import Testing
 
 @testable import Control
 
-@Suite("The page and what it shows", .timeLimit(.minutes(3)))
+@Suite("Dashboard routes", .timeLimit(.minutes(3)))
 struct OverviewTests {
     private static let report: NodeReport = {
         var (backend, pool, report) = (BackendReport(), PoolReport(), NodeReport())
@@ -46,7 +46,7 @@ struct OverviewTests {
     }
 
     @Test(
-        "the page is a part of the program, and a browser lets it do nothing but ask its own node",
+        "embedded assets are served with a same-origin content security policy",
         arguments: [
             ("/", "text/html"), ("/page.css", "text/css"), ("/page.js", "text/javascript"),
             ("/page.svg", "image/svg+xml"),
@@ -61,7 +61,7 @@ struct OverviewTests {
         #expect(answer.contains("frame-ancestors 'none'") && answer.contains("\r\nX-Frame-Options: DENY\r\n"))
     }
 
-    @Test("numbers are told as rates, for all pools or for some")
+    @Test("traffic is reported as rates, for all pools or selected ones")
     func numbers() async throws {
         let answer = try await get("/v1/cluster")
         for text in [
@@ -73,18 +73,18 @@ struct OverviewTests {
         #expect(!answer.contains("commands_refused"))
         let brief = try await get("/v1/cluster?pool=")
         #expect(!brief.contains(#""name":"one""#) && brief.contains(#""states":{"down":1}"#))
-        // What needs attention is told all the same.
+        // Failing backends are listed even when the backends are omitted.
         #expect(brief.contains(#""troubled":[{"backend":"one","reason":"connection refused","state":"down"}]"#))
         #expect(try await get("/v1/cluster?member=nobody").hasPrefix("HTTP/1.1 404 "))
         #expect(try await get("/v1/cluster?pol=web").hasPrefix("HTTP/1.1 400 "))
         #expect(
             try await get("/v1/cluster", access: .init(commands: .socket)).contains(
-                #""commands_refused":"commands go by"#
+                #""commands_refused":"commands are only accepted"#
             )
         )
     }
 
-    @Test("a command reads them again")
+    @Test("the admin client decodes the overview")
     func client() async throws {
         let overview = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, Self.sources)) {
             endpoint in
@@ -103,7 +103,7 @@ struct OverviewTests {
         )
     }
 
-    @Test("with tokens the page's files are open, and nothing that it shows")
+    @Test("with tokens, the assets are public but the data is not")
     func tokens() async throws {
         try await ServerHarness.withSocketPath { path in
             try ServerHarness.write("secret\n", to: path)
@@ -115,7 +115,7 @@ struct OverviewTests {
         }
     }
 
-    @Test("events come each second, until the client leaves or the server ends")
+    @Test("events are sent every second until the client disconnects or the server stops")
     func events() async throws {
         let server = ServerHarness.admin(ServerHarness.loopback, Self.sources)
         let rest = try await ServerHarness.with(server) { endpoint in
@@ -133,21 +133,21 @@ struct OverviewTests {
                 return text
             }
         }
-        // Names of fields may be written in capitals or not.
+        // Header names are case-insensitive.
         let head = rest.lowercased()
         #expect(head.contains("content-type: text/event-stream") && head.contains("transfer-encoding: chunked"))
     }
 
-    @Test("a page of another place cannot have events made")
+    @Test("cross-origin event streams are rejected")
     func foreignEvents() async throws {
         let answer = try await get("/v1/cluster/events", "Sec-Fetch-Site: cross-site\r\n")
         #expect(answer.hasPrefix("HTTP/1.1 403 "))
     }
 }
 
-@Suite("The relay of apus page", .timeLimit(.minutes(3)))
+@Suite("Dashboard proxy", .timeLimit(.minutes(3)))
 struct PageRelayTests {
-    @Test("it lets in who has the link, and passes on what the page asks for")
+    @Test("the link grants access, and dashboard requests are forwarded")
     func relay() async throws {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Control
 
-@Suite("Who may see the page of apus page")
+@Suite("Dashboard session")
 struct PageVisitorTests {
     private let cookie = ("Cookie", "other=1; apus=secret")
 
@@ -24,7 +24,7 @@ struct PageVisitorTests {
         if case .refuse = decision { true } else { false }
     }
 
-    @Test("the link works once, and the cookie for as long as the page is served")
+    @Test("the link works once, and the cookie for the whole session")
     func link() {
         var visitor = PageVisitor(folder: "folder", key: "key", secret: "secret")
         #expect(isRefused(decide(&visitor, "/folder/?key=no")))
@@ -39,7 +39,7 @@ struct PageVisitorTests {
     }
 
     @Test(
-        "nobody gets in by another path or by a name that leads here",
+        "other path prefixes and DNS rebinding are rejected",
         arguments: [
             ("/", "127.0.0.1"), ("/other/", "127.0.0.1"), ("/folder/", "evil.example"),
             ("/folder/", "127.0.0.1.evil.example"),
@@ -51,7 +51,7 @@ struct PageVisitorTests {
         #expect(isRefused(decide(&visitor, uri, host: host, cookie)))
     }
 
-    @Test("a page of another place can neither look nor change anything")
+    @Test("cross-origin reads and commands are rejected")
     func site() {
         var visitor = PageVisitor(folder: "folder", key: "key", secret: "secret")
         let path = "/folder/v1/pools/web/backends/one"
@@ -71,7 +71,7 @@ struct PageVisitorTests {
         #expect(own == .pass(path: "/v1/pools/web/backends/one"))
     }
 
-    @Test("each page has secrets of its own")
+    @Test("each session has different secrets")
     func random() {
         let (one, other) = (PageVisitor.random(), PageVisitor.random())
         #expect(one.link != other.link && one.visitor.cookie != other.visitor.cookie)

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Control
 
-@Suite("Which members reach which, in words")
+@Suite("Connectivity report formatting")
 struct PathsTextTests {
     private func report(
         _ names: [String],
@@ -15,7 +15,7 @@ struct PathsTextTests {
         return PathsReport(members: members, passing: ways - faults.count, faults: faults)
     }
 
-    @Test("one line when all is well")
+    @Test("a healthy cluster prints one line")
     func good() {
         let good = report(["a", "b", "c"], faults: [])
         #expect(good.isGood)
@@ -23,7 +23,7 @@ struct PathsTextTests {
         #expect(ReportText.paths(report(["a"], faults: [])) == ["no other member is known: there is nothing to check"])
     }
 
-    @Test("a way on which not all passes is a line, and another says where to look")
+    @Test("a failed path gets a table row and a hint")
     func way() {
         let bad = report(["a", "b", "c"], faults: [.init(from: "a", to: "b", udp: false, tcp: true)])
         #expect(!bad.isGood)
@@ -32,31 +32,31 @@ struct PathsTextTests {
                 "FROM  TO  UDP      TCP",
                 "a     b   blocked  passes",
                 "",
-                "a does not reach b over UDP: does a firewall keep it from 10.0.0.2:7946?",
+                "a does not reach b over UDP: does a firewall block traffic to 10.0.0.2:7946?",
             ]
         )
     }
 
-    @Test("a member that nobody reaches, or that reaches nobody, is named once")
+    @Test("a member with all inbound or all outbound paths blocked gets one hint")
     func member() {
         let into = ["a", "b", "d"].map { PathsReport.Fault(from: $0, to: "c", udp: true, tcp: false) }
         let lines = ReportText.paths(report(["a", "b", "c", "d"], faults: into))
         #expect(lines.count == 6)
-        #expect(lines.last?.hasPrefix("nobody reaches c over TCP: is its port open for TCP at 10.0.0.3:7946") == true)
+        #expect(lines.last?.hasPrefix("no member reaches c over TCP: is its port open for TCP at 10.0.0.3:7946") == true)
         let out = ["a", "b", "d"].map { PathsReport.Fault(from: "c", to: $0, udp: false, tcp: true) }
         let others = ReportText.paths(report(["a", "b", "c", "d"], faults: out))
-        #expect(others.last?.hasPrefix("c reaches nobody over UDP: ") == true && others.count == 6)
+        #expect(others.last?.hasPrefix("c reaches no member over UDP: ") == true && others.count == 6)
     }
 
-    @Test("a member that takes no UDP gets no answers either, which is one cause")
+    @Test("blocked inbound UDP also explains the member's outbound failures")
     func closed() {
         let into = ["a", "b"].map { PathsReport.Fault(from: $0, to: "c", udp: false, tcp: true) }
         let out = ["a", "b"].map { PathsReport.Fault(from: "c", to: $0, udp: false, tcp: true) }
         let lines = ReportText.paths(report(["a", "b", "c"], faults: into + out))
-        #expect(lines.count == 7 && lines.last?.hasPrefix("nobody reaches c over UDP: ") == true)
+        #expect(lines.count == 7 && lines.last?.hasPrefix("no member reaches c over UDP: ") == true)
     }
 
-    @Test("a dead member that nobody reaches gets the remedy for one that is gone")
+    @Test("an unreachable dead member gets the hint to forget it")
     func lost() {
         let faults = ["a", "b"].map { PathsReport.Fault(from: $0, to: "c", udp: false, tcp: false) }
         let lines = ReportText.paths(
@@ -66,17 +66,17 @@ struct PathsTextTests {
             }
         )
         #expect(lines.count == 5)
-        #expect(lines.last?.hasSuffix("If it is gone for good: apus members forget c") == true)
+        #expect(lines.last?.hasSuffix("To remove it permanently: apus members forget c") == true)
     }
 
-    @Test("who could not tell is named, and is a fault unless its release is an earlier one")
+    @Test("a member that did not report is listed, and fails the check unless its release is too old")
     func untold() {
         let older = report(["a", "b"], faults: []) { $0[1].answer = .older }
         #expect(older.isGood)
-        #expect(ReportText.paths(older).last == "b runs an earlier release, which cannot tell whom it reaches")
+        #expect(ReportText.paths(older).last == "b runs an earlier release, which does not support this check")
         let silent = report(["a", "b"], faults: []) { $0[1].answer = .silent }
         #expect(!silent.isGood)
-        #expect(ReportText.paths(silent).last?.hasPrefix("b could not be asked whom it reaches") == true)
+        #expect(ReportText.paths(silent).last?.hasPrefix("b did not respond") == true)
     }
 
     @Test("one firewall in a large cluster does not fill the screen")

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Process metrics")
 struct ProcessMetricsTests {
-    @Test("a program's name may hold what separates fields")
+    @Test("a process name may contain spaces and parentheses")
     func oddName() throws {
         let fields = (3...52).map { "\($0)" }.joined(separator: " ")
         let stat = try #require(ProcessStat(line: "1234 (a) b (c 9 9) \(fields)\n"))
@@ -15,14 +15,14 @@ struct ProcessMetricsTests {
     }
 
     @Test(
-        "a line of another form is no error",
+        "a malformed line parses as nil",
         arguments: ["", "1 x", "1 (x) S 1 2", "1 (x) a b c d e f g h i j k l m n o p q r s t u v"]
     )
     func malformed(line: String) {
         #expect(ProcessStat(line: line) == nil)
     }
 
-    @Test("this process has memory, processor time, descriptors and a start")
+    @Test("memory, CPU time, descriptors and start time are reported")
     func ownProcess() throws {
         let families = ProcessMetrics.read()
         func value(_ name: String) throws -> Double {

@@ -27,7 +27,7 @@ struct PrometheusTextTests {
         )
     }
 
-    @Test("quotes, backslashes and line feeds cannot leave a label or a help text")
+    @Test("quotes, backslashes and line feeds are escaped in labels and help")
     func escaping() {
         let family = MetricFamily(
             name: "apus_x",
@@ -42,7 +42,7 @@ struct PrometheusTextTests {
         )
     }
 
-    @Test("histogram buckets are cumulative and end with all values")
+    @Test("histogram buckets are cumulative and end with +Inf")
     func histogram() {
         let family = MetricFamily(
             name: "apus_seconds",

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Control
 
-/// What release `673456c` sends to other members and answers as `/v1/cluster`.
-@Suite("Reports mean the same as before")
+/// The report that release `673456c` sends to other members and returns from `/v1/cluster`.
+@Suite("Backward compatibility of reports")
 struct ReleasedReportTests {
     private static let packed = """
         d80406040402f40364019f00000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f403640237\
@@ -37,7 +37,7 @@ struct ReleasedReportTests {
         "requests_per_second":10}}
         """#
 
-    /// What has come since.
+    /// Fields added since that release.
     private static let added =
         #""troubled":[{"name":"two","reason":"status 503","state":"down"},{"name":"one","state":"up"}],"#
 
@@ -66,8 +66,8 @@ struct ReleasedReportTests {
         return report
     }()
 
-    /// What is added to a record comes behind all that it had, so today's bytes may be longer.
-    @Test("what it sends to other members means the same, and is written as it is read")
+    /// New fields are appended to a record, so the current encoding may be longer.
+    @Test("the release's packed report decodes to the same values and round-trips")
     func members() throws {
         let bytes = stride(from: 0, to: Self.packed.utf8.count, by: 2).compactMap { offset in
             UInt8(Self.packed.dropFirst(offset).prefix(2), radix: 16)

@@ -24,27 +24,27 @@ struct ReloadServerTests {
             + "Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
     }
 
-    @Test("a reload that was applied answers the node's status")
+    @Test("a successful reload returns the node's status")
     func applied() async throws {
         #expect(try await ask(.applied) == .success(.applied(Fixtures.status)))
     }
 
-    @Test("a refused reload answers every reason")
+    @Test("a rejected reload returns every error")
     func refused() async throws {
         let reasons = ["apus.yaml:3:5: error: pools: \"quoted\", {odd}", "apus.yaml:4:1: error: second"]
         #expect(try await ask(.refused(reasons)) == .success(.refused(reasons)))
     }
 
-    @Test("a refusal is 422, as JSON")
+    @Test("a rejected reload is a 422 with a JSON body")
     func refusal() async throws {
         let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .refused(["one", "two"]) }))
         let answer = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(""), with: $0) }
         #expect(answer.hasPrefix("HTTP/1.1 422 "))
-        let message = #""message":"the configuration is refused; nothing has changed""#
+        let message = #""message":"the configuration was rejected; nothing has changed""#
         #expect(answer.hasSuffix("{\"error\":{\(message),\"reasons\":[\"one\",\"two\"]}}\n"))
     }
 
-    @Test("a long list of reasons is cut, and says so")
+    @Test("a long error list is truncated with a note")
     func manyReasons() async throws {
         let answer = try await ask(.refused((0..<5_000).map { "error \($0)" }))
         guard case .success(.refused(let told)) = answer else {
@@ -55,15 +55,15 @@ struct ReloadServerTests {
         #expect(told.last == "... and 4000 more")
     }
 
-    @Test("a node that takes no reload says why")
+    @Test("a node that cannot reload returns the reason")
     func unavailable() async throws {
         #expect(
-            try await ask(.unavailable("the node is ending"))
-                == .failure(.refused(status: 503, message: "the node is ending"))
+            try await ask(.unavailable("the node is shutting down"))
+                == .failure(.refused(status: 503, message: "the node is shutting down"))
         )
     }
 
-    @Test("what is no such command reloads nothing")
+    @Test("an invalid request does not trigger a reload")
     func wrongRequests() async throws {
         let reloads = Mutex(0)
         let admin = ServerHarness.admin(
@@ -86,7 +86,7 @@ struct ReloadServerTests {
         #expect(reloads.withLock { $0 } == 0)
     }
 
-    @Test("an empty body and an empty object are taken", arguments: ["", "{}", " { } "])
+    @Test("an empty body and an empty object are accepted", arguments: ["", "{}", " { } "])
     func bodies(body: String) async throws {
         let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { .applied }))
         let answer = try await ServerHarness.with(admin) { try await ServerHarness.exchange(post(body), with: $0) }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("JSON shapes that scripts rely on")
 struct ReportShapeTests {
-    @Test("/v1/status has every key, null where there is nothing")
+    @Test("/v1/status has every key, with null for missing values")
     func status() throws {
         #expect(
             try text(Fixtures.status)
@@ -19,7 +19,7 @@ struct ReportShapeTests {
         )
     }
 
-    @Test("/v1/pools has every key, null where there is nothing")
+    @Test("/v1/pools has every key, with null for missing values")
     func pools() throws {
         #expect(
             try text(PoolsDocument(pools: Fixtures.pools))
@@ -35,7 +35,7 @@ struct ReportShapeTests {
         )
     }
 
-    @Test("a backend that is down has its reason, and seconds since")
+    @Test("a down backend reports the reason and duration")
     func down() throws {
         var backend = Fixtures.pools[0].backends[0]
         backend.down = .init(reason: "status 503", seconds: 12.5)
@@ -43,7 +43,7 @@ struct ReportShapeTests {
         #expect(try JSONDocument.decode(BackendReport.self, from: JSONDocument.encode(backend)) == backend)
     }
 
-    @Test("/v1/members has every key, null where there is nothing")
+    @Test("/v1/members has every key, with null for missing values")
     func members() throws {
         #expect(
             try text(MembersDocument(members: Fixtures.members))
@@ -58,7 +58,7 @@ struct ReportShapeTests {
         )
     }
 
-    @Test("a node without a cluster, and a backend that nobody decided about, say null")
+    @Test("cluster and override are null when absent")
     func nothing() throws {
         var status = Fixtures.status
         status.cluster = nil
@@ -90,7 +90,7 @@ struct ReportShapeTests {
         #expect(pool.backends.named("app:80")?.state == .draining)
     }
 
-    @Test("a list that backends come from has every key")
+    @Test("a backend source has every key")
     func sources() throws {
         var source = PoolReport.Source()
         (source.kind, source.name, source.state) = ("srv", "app", "unknown")
@@ -100,7 +100,7 @@ struct ReportShapeTests {
         )
     }
 
-    @Test("pools and faults tell of containers")
+    @Test("pools and errors name their originating container")
     func origins() throws {
         var pool = PoolReport()
         pool.origin = "container a"
@@ -116,7 +116,7 @@ struct ReportShapeTests {
         #expect(read.faults == [fault])
     }
 
-    @Test("a command reads what a node of before clusters writes")
+    @Test("reports from a release without clustering are decoded")
     func older() throws {
         let text =
             #"{"pools":[{"algorithm":"random","backends":[{"address":"a:1","failures":0,"#
@@ -127,7 +127,7 @@ struct ReportShapeTests {
         #expect(pools.first?.backends.first?.weightDecision == nil)
     }
 
-    @Test("a command reads what a node writes that knows no protocol numbers")
+    @Test("reports from a release without protocol versions are decoded")
     func withoutProtocol() throws {
         let cluster = #"{"insecure":false,"joined":true,"key_id":"1f2e3d4c","name":"blue"}"#
         #expect(try JSONDocument.decode(ClusterStatus.self, from: Array(cluster.utf8)).protocolNumber == nil)
@@ -147,7 +147,7 @@ struct ReportShapeTests {
         #expect(ReadinessReport(checks: [:]).ready)
     }
 
-    @Test("a command reads what a node writes")
+    @Test("reports round-trip through JSON")
     func roundTrip() throws {
         let status = try JSONDocument.decode(StatusReport.self, from: JSONDocument.encode(Fixtures.status))
         #expect(status == Fixtures.status)

@@ -5,7 +5,7 @@ import NIOPosix
 
 @testable import Control
 
-/// What both servers have in common, for tests.
+/// The common interface of the control servers.
 protocol TestableServer: Sendable {
     var boundAddress: Endpoint { get async throws }
     func run() async throws
@@ -18,7 +18,7 @@ extension ControlServer: TestableServer {}
 extension MetricsServer: TestableServer {}
 
 enum ServerHarness {
-    /// The kernel's choice of a port on loopback.
+    /// An ephemeral loopback port.
     static let loopback = Endpoint.ip("127.0.0.1", port: 0)
     static let group = MultiThreadedEventLoopGroup.singleton
     static let logger = Logger(label: "test")
@@ -49,7 +49,7 @@ enum ServerHarness {
         )
     }
 
-    /// Runs a server around `body`, and waits for its orderly end.
+    /// Runs a server during `body`, then waits for its graceful shutdown.
     static func with<Result: Sendable>(
         _ server: some TestableServer,
         _ body: (Endpoint) async throws -> Result
@@ -67,20 +67,21 @@ enum ServerHarness {
         return result
     }
 
-    /// More threads than tests that block at a time: the common pool has one for each core, and clients that the server lets
-    /// wait for seconds would hold up all others.
+    /// A pool with more threads than concurrently blocking tests.
+    ///
+    /// The shared pool has one per core, so clients that wait for seconds would stall the others.
     private static let threads = {
         let threads = NIOThreadPool(numberOfThreads: 64)
         threads.start()
         return threads
     }()
 
-    /// Does what blocks away from the threads that the server needs.
+    /// Runs blocking work off the server's threads.
     static func blocking<Result: Sendable>(_ body: @escaping @Sendable () throws -> Result) async throws -> Result {
         try await threads.runIfActive(body)
     }
 
-    /// Sends bytes on a connection of their own and gives what comes back until it closes.
+    /// Sends a request on a new connection and returns everything received until it closes.
     static func exchange(_ request: String, with endpoint: Endpoint) async throws -> String {
         try await blocking {
             let socket = try BlockingSocket(to: endpoint, timeout: .seconds(20))
@@ -95,14 +96,14 @@ enum ServerHarness {
         }
     }
 
-    /// Sends bytes on a connection that stays open and gives what comes next; nothing when the server has closed it.
+    /// Sends a request on an open connection and returns the next read, which is empty at EOF.
     static func ask(_ socket: borrowing BlockingSocket, _ request: String) throws -> String {
         try socket.send(Array(request.utf8))
         let answer = try socket.receive()
         return String(decoding: answer, as: UTF8.self)
     }
 
-    /// Puts a text in place of a file's.
+    /// Overwrites a file.
     static func write(_ text: String, to path: String) throws {
         let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC, 0o600)
         guard descriptor >= 0 else { throw BlockingSocket.Failure.system(errno) }
@@ -127,7 +128,7 @@ enum ServerHarness {
 }
 
 extension AdminClient {
-    /// A client that waits for as long as a test may: hundreds run at a time.
+    /// Creates a client with a long timeout, because hundreds of tests run concurrently.
     init(of endpoint: Endpoint, token: String? = nil) {
         self.init(endpoint: endpoint, timeout: .seconds(60), token: token)
     }

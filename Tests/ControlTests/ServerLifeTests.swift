@@ -6,7 +6,7 @@ import Testing
 
 @testable import Control
 
-@Suite("Start and end of the endpoints", .timeLimit(.minutes(3)))
+@Suite("Control server lifecycle", .timeLimit(.minutes(3)))
 struct ServerLifeTests {
     @Test("the bound address has the port that the kernel chose", arguments: ["127.0.0.1", "::1"])
     func boundPort(host: String) async throws {
@@ -19,7 +19,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("a taken address is an error with the kernel's reason, for run and for who waits")
+    @Test("an address in use makes both run and boundAddress throw the errno")
     func addressInUse() async throws {
         try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             let second = ServerHarness.health(endpoint)
@@ -30,7 +30,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("one taken address of several is an error that names it", arguments: [0, 1, 2])
+    @Test("the error names the address in use when there are several", arguments: [0, 1, 2])
     func severalAddresses(place: Int) async throws {
         try await ServerHarness.with(ServerHarness.health()) { taken in
             var addresses = [ServerHarness.loopback, ServerHarness.loopback]
@@ -43,7 +43,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("a Unix socket serves, and its file is gone at the end")
+    @Test("a Unix socket is served, and its file is removed at shutdown")
     func unixSocket() async throws {
         try await ServerHarness.withSocketPath { path in
             let status = try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
@@ -69,7 +69,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("a socket that a living process serves is not taken from it")
+    @Test("a socket with a live listener is not replaced")
     func livingSocket() async throws {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
@@ -83,7 +83,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("a file that is no socket is left alone")
+    @Test("a file that is not a socket is left alone")
     func noSocket() async throws {
         try await ServerHarness.withSocketPath { path in
             close(open(path, O_WRONLY | O_CREAT, 0o600))
@@ -106,7 +106,7 @@ struct ServerLifeTests {
         }
     }
 
-    @Test("in a service group it answers until the services after it have ended")
+    @Test("in a service group, the server responds until later services have stopped")
     func outlivesLaterServices() async throws {
         let server = ServerHarness.admin(
             ServerHarness.loopback,

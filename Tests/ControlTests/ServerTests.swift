@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Admin and health endpoints")
 struct ServerTests {
-    @Test("a probe is answered 200 when ready and names every check", arguments: ["/readyz", "/health"])
+    @Test("a ready node's probe returns 200 and lists every check", arguments: ["/readyz", "/health"])
     func ready(path: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.health()) { try await get(path, $0) }
         #expect(answer.hasPrefix("HTTP/1.1 200 OK\r\n"))
@@ -17,7 +17,7 @@ struct ServerTests {
         )
     }
 
-    @Test("a probe is answered 503 when not ready, and the process still lives", arguments: ["/readyz", "/health"])
+    @Test("an unready node's probe returns 503 while liveness passes", arguments: ["/readyz", "/health"])
     func unready(path: String) async throws {
         let server = ServerHarness.health(ServerHarness.loopback, Fixtures.sources(readiness: Fixtures.unready))
         let (probe, life) = try await ServerHarness.with(server) { endpoint in
@@ -30,7 +30,7 @@ struct ServerTests {
         #expect(life.contains(#""live":true"#))
     }
 
-    @Test("a process that does not work says so")
+    @Test("a failed liveness probe returns 503")
     func dead() async throws {
         let server = ServerHarness.health(ServerHarness.loopback, Fixtures.sources(live: false))
         let answer = try await ServerHarness.with(server) { try await get("/livez", $0) }
@@ -38,7 +38,7 @@ struct ServerTests {
         #expect(answer.contains(#"{"checks":{"process":{"#))
     }
 
-    @Test("HEAD is answered as GET without the body", arguments: ["/readyz", "/livez", "/metrics", "/v1/status"])
+    @Test("HEAD is handled as GET without a body", arguments: ["/readyz", "/livez", "/metrics", "/v1/status"])
     func head(path: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             try await ServerHarness.exchange("HEAD \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", with: $0)
@@ -56,7 +56,7 @@ struct ServerTests {
         #expect(answer.hasSuffix(#"{"error":{"message":"no such path: \#(path)"}}"# + "\n"))
     }
 
-    @Test("a wrong method is answered 405 with those that are right", arguments: ["POST", "PUT", "DELETE", "PATCH"])
+    @Test("an unsupported method gets 405 with an Allow header", arguments: ["POST", "PUT", "DELETE", "PATCH"])
     func wrongMethod(method: String) async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             let request = "\(method) /v1/pools HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 2\r\n\r\nhi"
@@ -64,10 +64,10 @@ struct ServerTests {
         }
         #expect(answer.hasPrefix("HTTP/1.1 405 Method Not Allowed\r\n"))
         #expect(answer.lowercased().contains("allow: get, head\r\n"))
-        #expect(answer.hasSuffix(#"{"error":{"message":"/v1/pools answers GET, HEAD only"}}"# + "\n"))
+        #expect(answer.hasSuffix(#"{"error":{"message":"/v1/pools allows only GET, HEAD"}}"# + "\n"))
     }
 
-    @Test("metrics are Prometheus text, the process's own included")
+    @Test("metrics use the Prometheus text format and include process metrics")
     func metrics() async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) { try await get("/metrics", $0) }
         #expect(answer.lowercased().contains("content-type: text/plain; version=0.0.4; charset=utf-8\r\n"))
@@ -76,7 +76,7 @@ struct ServerTests {
         #expect(answer.contains("\napus_build_info{version=\"\(BuildInfo.version)\""))
     }
 
-    @Test("a body that is too large is refused before it is read")
+    @Test("an oversized body is rejected before it is read")
     func largeBody() async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             let request = "PUT /v1/pools HTTP/1.1\r\nHost: x\r\nContent-Length: 65537\r\n\r\n"
@@ -86,7 +86,7 @@ struct ServerTests {
         #expect(answer.contains(#"{"error":{"message":"#))
     }
 
-    @Test("a head that is too large is refused")
+    @Test("an oversized head is rejected")
     func largeHead() async throws {
         let answer = try await ServerHarness.with(ServerHarness.admin()) {
             let field = "X-Filler: \(String(repeating: "a", count: 20_000))"

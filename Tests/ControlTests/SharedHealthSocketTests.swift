@@ -68,7 +68,7 @@ struct SharedHealthSocketTests {
         }
     }
 
-    @Test("each instance answers for itself on its admin address")
+    @Test("the admin address reports only its instance's readiness")
     func adminAnswersForItself() async throws {
         let sources = Fixtures.sources(
             readiness: Fixtures.unready,
@@ -80,7 +80,7 @@ struct SharedHealthSocketTests {
         #expect(!answer.contains("siblings"))
     }
 
-    @Test("what it is told can be read back")
+    @Test("the host readiness report round-trips through JSON")
     func shape() throws {
         let report = HostReadinessReport(
             instance: "lb-1",
@@ -91,7 +91,7 @@ struct SharedHealthSocketTests {
         #expect(try JSONDocument.decode(HostReadinessReport.self, from: bytes) == report)
     }
 
-    @Test("an instance that does not know the others yet leaves the socket to them")
+    @Test("an instance does not accept until it knows its siblings' state")
     func waitsUntilInformed() async throws {
         let listener = try Listener()
         let isInformed = Flag()
@@ -108,7 +108,7 @@ struct SharedHealthSocketTests {
                     #expect(answer.hasPrefix("HTTP/1.1 200 "))
                 }
             }
-            // The old one has ended: the question waits for the new one.
+            // The old instance has stopped, so the request waits for the new one.
             async let answer = get("/readyz", endpoint)
             isInformed.set()
             let text = try await answer
@@ -116,14 +116,14 @@ struct SharedHealthSocketTests {
         }
     }
 
-    @Test("an instance that ends before it knows the others ends at once")
+    @Test("an instance still waiting for its siblings stops immediately")
     func endsUninformed() async throws {
         let listener = try Listener()
         let never = listener.server(Fixtures.sources(), isInformed: { try await Task.sleep(for: .seconds(3_600)) })
         try await ServerHarness.with(never) { _ in }
     }
 
-    @Test("several instances answer on one socket, each question once")
+    @Test("several instances share one socket, and each request gets one response")
     func severalServers() async throws {
         let listener = try Listener()
         try await ServerHarness.with(listener.server(Fixtures.sources())) { endpoint in
@@ -136,7 +136,7 @@ struct SharedHealthSocketTests {
         }
     }
 
-    /// Something that is waited for.
+    /// A one-shot signal that can be awaited.
     private final class Flag: Sendable {
         private let stream = AsyncStream<Void>.makeStream()
 

@@ -22,14 +22,14 @@ struct TextTests {
         )
     }
 
-    @Test("a name cannot steer the terminal")
+    @Test("control characters in table cells are escaped")
     func controlCharacters() {
         var table = TextTable([("NAME", .left)])
         table.add(["a\u{1B}[2Jb\r\nc\u{9B}"])
         #expect(table.lines[1] == #"a\u{1b}[2Jb\r\nc\u{9b}"#)
     }
 
-    @Test("a document of JSON cannot steer it either, and says the same")
+    @Test("control characters in JSON are escaped losslessly")
     func controlCharactersInJSON() throws {
         let text = "é\u{9B}31m\u{7F}\u{202E}\u{E0041}\n👩‍💻"
         let bytes = try JSONDocument.encode([text])
@@ -37,7 +37,7 @@ struct TextTests {
         #expect(try JSONDocument.decode([String].self, from: bytes) == [text])
     }
 
-    @Test("pools are a line for each backend")
+    @Test("the pools table has one row per backend")
     func pools() {
         #expect(
             ReportText.pools(Fixtures.pools) == [
@@ -48,7 +48,7 @@ struct TextTests {
         )
     }
 
-    @Test("where a backend is down the table says why, and since when")
+    @Test("the table shows why and for how long a backend is down")
     func down() {
         var pools = Fixtures.pools
         pools[0].backends[1].state = .down
@@ -59,7 +59,7 @@ struct TextTests {
         #expect(lines[2].hasSuffix(#"       0  gRPC: status 14 (\u{1b}[2Jno), for 1m 15s"#))
     }
 
-    @Test("lists that backends come from follow, and host names where something is wrong")
+    @Test("backend sources are listed, and host names only if they have a problem")
     func sources() {
         func source(_ kind: String, _ name: String, _ state: String, _ error: String?) -> PoolReport.Source {
             var source = PoolReport.Source()
@@ -84,7 +84,7 @@ struct TextTests {
         )
     }
 
-    @Test("pools of containers name them, and what is wrong with containers comes last")
+    @Test("container pools show their origin, followed by container errors")
     func origins() {
         var pools = Fixtures.pools
         pools[0].origin = "container shop-web-1"
@@ -98,14 +98,14 @@ struct TextTests {
                 "POOL  BACKENDS FROM         STATE  ENTRIES  AGE  ERROR",
                 "api   container shop-web-1               2    -",
                 "",
-                "FROM                  WHAT IS WRONG",
+                "FROM                  PROBLEM",
                 "container a  error    apus.pool.algorithm: must be random",
                 "docker       warning  gives no answer",
             ]
         )
     }
 
-    @Test("members are a line each, the asked one with a star")
+    @Test("the members table marks the queried node with an asterisk")
     func members() {
         #expect(
             ReportText.members(Fixtures.members) == [
@@ -127,7 +127,7 @@ struct TextTests {
         #expect(ReportText.age(of: member) == text)
     }
 
-    @Test("a cluster says how it is sealed")
+    @Test("the cluster summary shows its encryption state")
     func cluster() {
         let cluster = ClusterStatus(name: "blue", keyID: nil, insecure: true, joined: false)
         #expect(ReportText.text(cluster) == "blue, insecure, not joined")
@@ -165,7 +165,7 @@ struct TextTests {
     }
 
     @Test(
-        "an address is read as it is written",
+        "an address round-trips through its text form",
         arguments: [
             ("127.0.0.1:9901", Endpoint.ip("127.0.0.1", port: 9901)), ("[::1]:80", .ip("::1", port: 80)),
             ("node-1:65535", .host("node-1", port: 65_535)), ("unix:/run/a b.sock", .unix("/run/a b.sock")),
@@ -177,7 +177,7 @@ struct TextTests {
     }
 
     @Test(
-        "an address of another form is refused",
+        "a malformed address is rejected",
         arguments: ["", ":80", "host", "host:", "host:0", "host:65536", "::1:80", "[]:80", "a b:80", "unix:x", "h:-1"]
     )
     func badEndpoint(text: String) {

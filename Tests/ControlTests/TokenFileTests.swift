@@ -3,10 +3,10 @@ import Testing
 
 @testable import Control
 
-@Suite("Files of tokens")
+@Suite("Token files")
 struct TokenFileTests {
     @Test(
-        "a token stands in a line, however the file was saved",
+        "tokens are read one per line, with any line ending",
         arguments: [
             ("one", ["one"]), ("one\n", ["one"]), ("one\r\ntwo\r\n", ["one", "two"]), ("\n# old: x\n one \n", ["one"]),
             ("AbC-._~+/==\n", ["AbC-._~+/=="]),
@@ -17,13 +17,13 @@ struct TokenFileTests {
     }
 
     @Test(
-        "what is wrong is told with its place, and nothing of the file",
+        "errors give the line number but never the file's content",
         arguments: [
-            ("", "t: holds no token; put one there, such as apus keygen prints"),
-            ("# secret\n", "t: holds no token; put one there, such as apus keygen prints"),
-            ("one\nBearer secret\n", "t:2: a token is 1 to 1024 letters, digits and signs without spaces"),
-            ("s\u{E9}cret", "t:1: a token is 1 to 1024 letters"),
-            (String(repeating: "s", count: 1_025), "t:1: a token is 1 to 1024 letters"),
+            ("", "t: contains no token; generate one with apus keygen"),
+            ("# secret\n", "t: contains no token; generate one with apus keygen"),
+            ("one\nBearer secret\n", "t:2: a token must be 1 to 1024 printable ASCII characters without spaces"),
+            ("s\u{E9}cret", "t:1: a token must be 1 to 1024 printable"),
+            (String(repeating: "s", count: 1_025), "t:1: a token must be 1 to 1024 printable"),
             (String(repeating: "secret\n", count: 17), "t: must have at most 16 tokens, got 17"),
         ]
     )
@@ -37,19 +37,19 @@ struct TokenFileTests {
         }
     }
 
-    @Test("a file that is not there is told with the system's reason")
+    @Test("a missing file reports the system error")
     func missing() {
         let fault = TokenFile.Fault(description: "/nonexistent/t: cannot be read: No such file or directory")
         #expect(throws: fault) { _ = try TokenFile.read(at: "/nonexistent/t") }
     }
 
-    @Test("what can never be read to its end is told with a remedy", arguments: ["/", "/dev/zero"])
+    @Test("a directory or endless file is rejected with a remedy", arguments: ["/", "/dev/zero"])
     func endless(path: String) {
         do throws(TokenFile.Fault) {
             _ = try TokenFile.read(at: path)
             Issue.record("taken")
         } catch {
-            #expect(error.description.hasSuffix("; name a file that holds tokens"))
+            #expect(error.description.hasSuffix("; specify a token file"))
         }
     }
 
@@ -64,7 +64,7 @@ struct TokenFileTests {
         #expect(AdminTokens.areEqual(Array(own.utf8), Array(given.utf8)) == isEqual)
     }
 
-    @Test("a file has tokens that a request can hold, or a fault in one of its lines")
+    @Test("a mutated file yields valid tokens or an error")
     func mutationTrials() async throws {
         let text = "# secret\nsecret-1\r\n  secret-2\t\n\n"
         try await tryInputs(1_000) { maker in

@@ -1,11 +1,11 @@
 import ApusConfiguration
 import NIOHTTP1
 
-/// Decides which requests an address of the admin API answers.
+/// Decides which requests an admin API address accepts.
 ///
-/// The permissions of a Unix socket's file decide who may connect to it. To a TCP port of this host any of its users can connect,
-/// and so can any page in a browser here, even one whose own name was made to lead to this host (DNS rebinding). But browsers
-/// send the name that was asked for, and for a change the page that wants it.
+/// File permissions control access to a Unix socket. A local TCP port is reachable by every user of the host, and by
+/// any web page in a local browser, including through DNS rebinding. Browser requests are therefore checked by their
+/// `Host` header, and commands also by their `Origin` header.
 struct AdminAdmission: Sendable {
     private typealias Refusal = RouteTable.Refusal
 
@@ -13,10 +13,14 @@ struct AdminAdmission: Sendable {
     private let access: Configuration.AdminAccess
     /// nil if no token is needed.
     private let tokens: AdminTokens?
-    /// Nil where no rollout is taken on TCP.
+    /// The tokens that authorize rollouts.
+    ///
+    /// Nil if rollouts are not accepted over TCP.
     private let rolloutTokens: AdminTokens?
 
-    /// The rules of one address; a Unix socket asks for no token.
+    /// Creates the policy for one address.
+    ///
+    /// A Unix socket requires no token.
     init(
         at endpoint: Endpoint,
         access: Configuration.AdminAccess,
@@ -29,16 +33,20 @@ struct AdminAdmission: Sendable {
         self.tokens = isSocket ? nil : tokens
     }
 
-    /// Why commands are refused at this address; nil where clients that may read reports may also drain backends and set weights.
+    /// The reason commands are rejected at this address.
+    ///
+    /// Nil if clients that may read reports may also drain backends and set weights.
     var commandsRefused: String? {
         guard !isSocket, access.commands == .socket else { return nil }
-        return "commands go by a Unix socket alone here, see admin.commands"
+        return "commands are only accepted on a Unix socket, see admin.commands"
     }
 
-    /// Whether clients have to prove something here, by the rights of a socket's file or by a token.
+    /// Whether callers are authenticated, by socket permissions or a token, and so may see client data.
     var showsPeople: Bool { isSocket || tokens != nil }
 
-    /// Throws why a request is not answered; `use` is what its route is for.
+    /// Throws if the request is not allowed.
+    ///
+    /// `use` is the access level of its route.
     func check(_ request: ControlRequest, _ use: RouteTable.Use) throws(RouteTable.Refusal) {
         let isCommand = use == .command || use == .openCommand
         if isOfBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
@@ -47,13 +55,13 @@ struct AdminAdmission: Sendable {
         if isCommand, let commandsRefused { throw Refusal(.forbidden, commandsRefused) }
         if let tokens {
             guard use == .probe || use == .page || tokens.admit(request.headers["Authorization"]) else {
-                let message = "a token of this node's admin.token_file is needed; apus takes it from --token-file"
+                let message = "a token from this node's admin.token_file is required; pass it with --token-file"
                 throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
         } else if use == .command || use == .personal {
             throw Refusal(
                 .forbidden,
-                "this \(isCommand ? "command" : "report") goes by a Unix socket or with a token: add a socket such as unix:/run/apus/admin.sock to "
+                "this \(isCommand ? "command" : "report") requires a Unix socket or a token: add a socket such as unix:/run/apus/admin.sock to "
                     + "admin.address, or set admin.token_file"
             )
         }
@@ -63,19 +71,20 @@ struct AdminAdmission: Sendable {
         guard let rolloutTokens else {
             throw Refusal(
                 .forbidden,
-                "rollouts go by a Unix socket, or with a token of their own: set rollout.token_file"
+                "rollouts require a Unix socket or a rollout token: set rollout.token_file"
             )
         }
         guard rolloutTokens.admit(request.headers["Authorization"]) else {
-            let message = "a token of this node's rollout.token_file is needed; apus takes it from --token-file"
+            let message = "a token from this node's rollout.token_file is required; pass it with --token-file"
             throw Refusal(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
         }
     }
 
     // MARK: Browsers
 
-    /// Whether a browser sent the request: a page's scripts can neither set nor leave out these fields (Fetch, "forbidden
-    /// request-header").
+    /// Whether a browser sent the request.
+    ///
+    /// Scripts can neither set nor omit these headers (Fetch, "forbidden request-header").
     private func isOfBrowser(_ request: ControlRequest) -> Bool {
         request.headers.contains { field in
             let name = field.name.lowercased()
@@ -88,30 +97,30 @@ struct AdminAdmission: Sendable {
         guard hosts.count == 1, let host = hosts.first, isOwn(host) else {
             throw Refusal(
                 .forbidden,
-                "a browser may ask by an address, localhost or a name in admin.hosts, not by "
+                "browsers must use an IP address, localhost or a name in admin.hosts, not "
                     + "\"\(hosts.joined(separator: ", ").prefix(128))\""
             )
         }
         guard isCommand else { return }
         let origins = request.headers["Origin"]
         guard origins.count == 1, let origin = origins.first, isOwn(origin: origin, at: host) else {
-            throw Refusal(.forbidden, "a page of another place may give no commands; its own may be in admin.hosts")
+            throw Refusal(.forbidden, "cross-origin commands are not allowed; list trusted hosts in admin.hosts")
         }
     }
 
-    /// Whether the page is of the host that was asked, or of a configured one.
+    /// Whether the origin matches the request's `Host` or a name in `admin.hosts`.
     private func isOwn(origin: String, at host: String) -> Bool {
         guard let scheme = ["http://", "https://"].first(where: { origin.hasPrefix($0) }) else { return false }
         let place = origin.dropFirst(scheme.count).lowercased()
         return place == host.lowercased() || Self.name(in: place).map { access.hosts.contains($0) } ?? false
     }
 
-    /// Whether nobody else can have made this host name lead here: an address and `localhost` are not looked up.
+    /// Whether the host is safe from DNS rebinding: an IP address, `localhost` or a name in `admin.hosts`.
     private func isOwn(_ host: String) -> Bool {
         Self.isFixed(host) || Self.name(in: host).map { access.hosts.contains($0) } ?? false
     }
 
-    /// Whether a `Host` is an address or `localhost`, which no name server can make lead elsewhere.
+    /// Whether a `Host` is an IP address or `localhost`, neither of which is resolved through DNS.
     static func isFixed(_ host: String) -> Bool {
         if case .ip? = endpoint(in: host) { return true }
         return name(in: host) == "localhost"

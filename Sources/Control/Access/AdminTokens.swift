@@ -1,29 +1,29 @@
 import Synchronization
 
-/// The tokens by which an admin API knows its operators, as of the last reload.
+/// The bearer tokens that the admin API accepts, as of the last reload.
 package final class AdminTokens: Sendable {
     private let path: String
     private let tokens: Mutex<[[UInt8]]>
 
-    /// Reads a file of tokens.
+    /// Reads a token file.
     ///
-    /// - Parameter path: The file's path, by which reloads read it again.
-    /// - Throws: ``TokenFile/Fault``.
+    /// - Parameter path: The file, which is read again on each reload.
+    /// - Throws: ``TokenFile/LoadError``.
     package init(path: String) throws(TokenFile.Fault) {
         self.path = path
         self.tokens = Mutex(try Self.read(path))
     }
 
-    /// Reads the file anew.
+    /// Reads the file again without applying it.
     ///
-    /// - Returns: A function that puts its tokens in force.
-    /// - Throws: ``TokenFile/Fault``; the former tokens then stay in force.
+    /// - Returns: A closure that activates the new tokens.
+    /// - Throws: ``TokenFile/LoadError``. The previous tokens stay valid.
     package func readAnew() throws(TokenFile.Fault) -> @Sendable () -> Void {
         let tokens = try Self.read(path)
         return { self.tokens.withLock { $0 = tokens } }
     }
 
-    /// Whether a request's `Authorization` fields hold one of the tokens (RFC 6750, section 2.1).
+    /// Whether the `Authorization` header contains a valid token (RFC 6750, section 2.1).
     func admit(_ authorization: [String]) -> Bool {
         guard authorization.count == 1 else { return false }
         let parts = authorization[0].split(separator: " ", maxSplits: 1)
@@ -33,7 +33,7 @@ package final class AdminTokens: Sendable {
         return tokens.withLock { $0 }.reduce(false) { found, own in Self.areEqual(own, given) || found }
     }
 
-    /// Compares in a time that depends on the given bytes' number alone, so that it tells nothing of where they differ.
+    /// Compares in a time that depends only on the length of `given`, so timing does not leak where the values differ.
     static func areEqual(_ own: [UInt8], _ given: [UInt8]) -> Bool {
         guard !own.isEmpty else { return false }
         var difference = own.count ^ given.count

@@ -1,37 +1,37 @@
 import Base
 
-/// A file of tokens: one a line, where empty lines and those that begin with `#` do not count.
+/// A file with one token per line, ignoring empty lines and `#` comments.
 ///
-/// Several tokens let clients change to a new one at different times. No error shows anything of the file's content.
+/// Multiple tokens allow gradual rotation. Errors never include the file's content.
 package enum TokenFile {
-    /// Tokens that a file may have.
+    /// The maximum number of tokens in a file.
     private static let countMax = 16
-    /// Bytes of a token: with it a request's head stays below its limit.
+    /// The maximum token size in bytes, which keeps the request head below its limit.
     private static let sizeMax = 1_024
-    /// Bytes of a file: room for all its tokens and for comments.
+    /// The maximum file size in bytes, with room for all tokens and comments.
     private static let fileSizeMax = 1 << 20
 
-    /// Why a file cannot be used, with a remedy.
+    /// An unreadable or invalid token file.
     package struct Fault: Error, Equatable, CustomStringConvertible {
-        /// One line that begins with the file, and the number of a line where one is to blame.
+        /// A one-line message with the file, the line number if any, and a remedy.
         package var description: String
     }
 
-    /// Reads a file.
+    /// Reads a token file.
     ///
-    /// - Parameter path: Where it is.
-    /// - Returns: At least one token; the first is the one that commands send.
-    /// - Throws: What is wrong with it.
+    /// - Parameter path: The file's path.
+    /// - Returns: At least one token. CLI commands send the first.
+    /// - Throws: ``LoadError`` if the file is unreadable or invalid.
     package static func read(at path: String) throws(Fault) -> [String] {
         let bytes: [UInt8]
         do throws(FileFailure) {
             bytes = try NamedFile(path: path, sizeMax: fileSizeMax).bytes
         } catch {
-            let remedy = if case .system = error { "" } else { "; name a file that holds tokens" }
+            let remedy = if case .system = error { "" } else { "; specify a token file" }
             throw Fault(description: "\(path): cannot be read: \(error.text)\(remedy)")
         }
         guard bytes.count <= fileSizeMax else {
-            throw Fault(description: "\(path): is larger than \(fileSizeMax >> 10) KiB; name a file that holds tokens")
+            throw Fault(description: "\(path): is larger than \(fileSizeMax >> 10) KiB; specify a token file")
         }
         return try tokens(in: bytes, of: path)
     }
@@ -42,13 +42,13 @@ package enum TokenFile {
             let text = trimmed(line)
             guard let first = text.first, first != UInt8(ascii: "#") else { continue }
             guard text.count <= sizeMax, text.allSatisfy({ (0x21...0x7E).contains($0) }) else {
-                let rule = "a token is 1 to \(sizeMax) letters, digits and signs without spaces"
-                throw Fault(description: "\(path):\(index + 1): \(rule), and stands alone in its line")
+                let rule = "a token must be 1 to \(sizeMax) printable ASCII characters without spaces"
+                throw Fault(description: "\(path):\(index + 1): \(rule), one per line")
             }
             tokens.append(String(decoding: text, as: UTF8.self))
         }
         guard !tokens.isEmpty else {
-            throw Fault(description: "\(path): holds no token; put one there, such as apus keygen prints")
+            throw Fault(description: "\(path): contains no token; generate one with apus keygen")
         }
         guard tokens.count <= countMax else {
             throw Fault(description: "\(path): must have at most \(countMax) tokens, got \(tokens.count)")

@@ -1,6 +1,6 @@
 import HTTPWire
 
-/// A whole HTTP answer to a request that asked for the connection to be closed.
+/// A complete HTTP response to a request sent with `Connection: close`.
 struct AdminAnswer {
     var status: Int
     var body: [UInt8]
@@ -11,15 +11,15 @@ struct AdminAnswer {
 
         var text: String {
             switch self {
-            case .malformed: "it is not HTTP/1.1 with a length"
-            case .truncated: "it ended too early"
+            case .malformed: "not HTTP/1.1 with a Content-Length"
+            case .truncated: "the response is truncated"
             }
         }
     }
 
-    /// Reads all that came before the connection closed.
+    /// Parses the bytes received before the connection closed.
     ///
-    /// The admin endpoint always announces a length; anything else comes from something that is not Apus.
+    /// The admin API always sends `Content-Length`, so a response without it is not from Apus.
     init(_ bytes: [UInt8]) throws(Failure) {
         let parser = HeadParser()
         let outcome = bytes.withUnsafeBytes {

@@ -1,22 +1,24 @@
 package import ApusConfiguration
 package import Statistics
 
-/// Sends requests to a running node's admin API, and blocks its thread meanwhile; for the commands of `apus`.
+/// A blocking client for a node's admin API, used by the CLI.
 package struct AdminClient: Sendable {
-    /// Most bytes of an answer: `/v1/pools` of thousands of backends is a few hundred bytes each.
+    /// The maximum response size.
+    ///
+    /// `/v1/pools` needs a few hundred bytes for each of possibly thousands of backends.
     private static let answerSizeMax = 16 << 20
 
     private let endpoint: Endpoint
     private let timeout: Duration
-    /// The header field with the token, and its end of line; empty without a token.
+    /// The `Authorization` header line including CRLF, or empty if there is no token.
     private let authorization: String
 
-    /// Describes where to ask.
+    /// Creates a client without connecting.
     ///
     /// - Parameters:
     ///   - endpoint: The node's admin address.
-    ///   - timeout: For the connection, and for each wait in the answer.
-    ///   - token: The token, if the node asks for one.
+    ///   - timeout: The timeout for connecting and for each read.
+    ///   - token: The bearer token, if the node requires one.
     package init(endpoint: Endpoint, timeout: Duration = .seconds(5), token: String? = nil) {
         self.endpoint = endpoint
         self.timeout = timeout
@@ -33,55 +35,48 @@ package struct AdminClient: Sendable {
 
     package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithFaults().pools }
 
-    /// The same with what is wrong with what others than the configuration file add.
+    /// Returns the pools, and the errors of configuration sources other than the main file.
     package func poolsWithFaults() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginFault]) {
         let document = try decode(PoolsDocument.self, from: get("/v1/pools"))
         return (document.pools, document.faults ?? [])
     }
 
-    /// `/v1/cluster`, read: the whole cluster with its traffic.
+    /// Fetches `/v1/cluster`, the state and traffic of the whole cluster.
     package func cluster() throws(AdminClientError) -> Overview {
         try decode(Overview.self, from: get("/v1/cluster"))
     }
 
-    /// Sends a command about a backend.
+    /// Sets or clears a backend's weight or drain override.
     ///
-    /// - Parameter command: What to do; names need not exist.
-    /// - Returns: The backend as it is on the asked node afterwards, and whether the decision outlives that node's process.
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// - Parameter command: The change. The node validates the names.
+    /// - Returns: The backend's new state on the node, and whether the override was persisted.
+    /// - Throws: ``AdminClientError``.
     package func send(_ command: BackendCommand) throws(AdminClientError) -> CommandedBackend {
         let path = BackendPath(pool: command.pool, backend: command.backend).text
         return try decode(CommandedBackend.self, from: put(path, CommandBody.bytes(command)))
     }
 
-    /// Drains the node, or takes that back.
-    ///
-    /// - Returns: The node's status afterwards.
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// Drains or undrains the node and returns its new status.
     package func setNodeDrain(_ isDraining: Bool) throws(AdminClientError) -> StatusReport {
         try decode(StatusReport.self, from: put("/v1/node", CommandBody.bytes(drain: isDraining)))
     }
 
-    /// Has the cluster forget a member that is dead or has left.
-    ///
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// Removes a dead or departed member from the cluster's member list.
     package func forgetMember(_ name: String) throws(AdminClientError) {
         _ = try body(of: exchange(command: "DELETE", MemberPath.text(name), "{}"))
     }
 
-    /// `/v1/additions`, read: what operators added to pools and removed from them.
+    /// Fetches `/v1/additions`, the backends that operators added to or removed from pools.
     package func additions() throws(AdminClientError) -> [AdditionReport] {
         try decode(AdditionsDocument.self, from: get("/v1/additions")).additions
     }
 
-    /// `/v1/decisions`, read: all decisions of operators that hold.
+    /// Fetches `/v1/decisions`, the active backend overrides.
     package func decisions() throws(AdminClientError) -> [DecisionReport] {
         try decode(DecisionsDocument.self, from: get("/v1/decisions")).decisions
     }
 
-    /// Takes back all that was decided about a backend.
-    ///
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// Removes all overrides of a backend.
     package func takeBack(pool: String, backend: String) throws(AdminClientError) {
         let body = DecisionRoutes.bytes(pool: pool, backend: backend)
         _ = try self.body(of: exchange(command: "DELETE", "/v1/decisions", body))
@@ -91,18 +86,16 @@ package struct AdminClient: Sendable {
         try decode(CertificatesDocument.self, from: get("/v1/certificates")).certificates
     }
 
-    /// Has a new certificate ordered for a name.
-    ///
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// Orders a new certificate for a name.
     package func renewCertificate(_ name: String) throws(AdminClientError) {
         _ = try body(of: exchange(command: "POST", RenewalPath.text(name), "{}"))
     }
 
     /// Adds a backend to a pool, or removes one.
     ///
-    /// - Parameter command: What to do; names need not exist.
-    /// - Returns: What is decided on the asked node afterwards, and whether the decision outlives that node's process.
-    /// - Throws: ``AdminClientError``; `refused` says why not.
+    /// - Parameter command: The change. The node validates the names.
+    /// - Returns: The resulting override, and whether it was persisted.
+    /// - Throws: ``AdminClientError``.
     package func send(_ command: AdditionCommand) throws(AdminClientError) -> CommandedAddition {
         let body = AdditionBody.bytes(command)
         let answer =
@@ -114,26 +107,28 @@ package struct AdminClient: Sendable {
         return try decode(CommandedAddition.self, from: self.body(of: answer))
     }
 
-    /// Has each member find out which others it reaches; takes some seconds.
+    /// Runs a connectivity check between all members, which takes a few seconds.
     ///
-    /// - Returns: The answer as JSON, and read.
-    /// - Throws: ``AdminClientError``; `refused` by a node that takes no part in a cluster.
+    /// - Returns: The raw JSON and the decoded report.
+    /// - Throws: ``AdminClientError``, with `rejected` if the node is not in a cluster.
     package func checkMembers() throws(AdminClientError) -> (json: [UInt8], report: PathsReport) {
         let json = try body(of: exchange(command: "POST", "/v1/members/check", "{}"))
         return (json, try decode(PathsReport.self, from: json))
     }
 
     package enum ReloadAnswer: Sendable, Equatable {
-        /// The file's configuration is in force; the node as it is now.
+        /// The configuration was applied.
+        ///
+        /// Carries the node's new status.
         case applied(StatusReport)
-        /// Nothing has changed, or only a part of the configuration; one reason a line.
+        /// The configuration was rejected or only partly applied, with one reason per line.
         case refused([String])
     }
 
-    /// Has the node read its configuration file anew and apply it.
+    /// Makes the node reload its configuration file.
     ///
-    /// - Returns: What came of it.
-    /// - Throws: ``AdminClientError``; `refused` when the node takes no reload now.
+    /// - Returns: The result of the reload.
+    /// - Throws: ``AdminClientError``, with `rejected` if the node cannot reload now.
     package func reload() throws(AdminClientError) -> ReloadAnswer {
         let answer = try exchange(command: "POST", "/v1/reload", "{}")
         if answer.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: answer.body),
@@ -144,38 +139,42 @@ package struct AdminClient: Sendable {
         return .applied(try decode(StatusReport.self, from: body(of: answer)))
     }
 
-    /// The body of the answer to `GET path`, when its status is 200.
+    /// Sends a GET request and returns the response body.
+    ///
+    /// Throws unless the status is 200.
     package func get(_ path: String) throws(AdminClientError) -> [UInt8] {
         try body(of: pass("GET", path, nil))
     }
 
-    /// The body of the answer to `PUT path` with a JSON body, when its status is 200.
+    /// Sends a PUT request with a JSON body and returns the response body.
+    ///
+    /// Throws unless the status is 200.
     package func put(_ path: String, _ json: String) throws(AdminClientError) -> [UInt8] {
         try body(of: exchange(command: "PUT", path, json))
     }
 
-    /// The document at a path.
+    /// Fetches and decodes the JSON document at a path.
     package func read<Value: Decodable>(_ type: Value.Type, at path: String) throws(AdminClientError) -> Value {
         try decode(type, from: get(path))
     }
 
-    /// Sends a command, and reads the answer.
+    /// Sends a command and decodes the response.
     func send<Value: Decodable>(_ method: String, _ path: String, _ command: some Encodable) throws(AdminClientError)
         -> Value
     {
-        // Commands have texts and whole numbers, which can always be encoded.
+        // Commands contain only strings and integers, so encoding cannot fail.
         let json = String(decoding: (try? JSONDocument.encode(command)) ?? [], as: UTF8.self)
         return try decode(Value.self, from: body(of: exchange(command: method, path, json)))
     }
 
-    /// Passes a request on.
+    /// Forwards a request to the node.
     ///
     /// - Parameters:
-    ///   - method: Its method.
-    ///   - target: Its path and query, percent-encoded.
-    ///   - json: Its body; nil for none.
-    /// - Returns: The answer as it is, whatever its status.
-    /// - Throws: ``AdminClientError`` when there is none.
+    ///   - method: The HTTP method.
+    ///   - target: The percent-encoded path and query.
+    ///   - json: The request body, if any.
+    /// - Returns: The unmodified response, whatever its status.
+    /// - Throws: ``AdminClientError`` if no response arrives.
     func pass(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminAnswer {
         if let json { return try exchange(command: method, target, json) }
         return try exchange(
@@ -203,7 +202,7 @@ package struct AdminClient: Sendable {
                 let more = try socket.receive()
                 guard !more.isEmpty else { break }
                 bytes += more
-                guard bytes.count <= Self.answerSizeMax else { throw invalid("it is too large") }
+                guard bytes.count <= Self.answerSizeMax else { throw invalid("the response is too large") }
             }
             return try AdminAnswer(bytes)
         } catch let failure as BlockingSocket.Failure {
@@ -229,7 +228,7 @@ package struct AdminClient: Sendable {
         do {
             return try JSONDocument.decode(type, from: bytes)
         } catch {
-            throw invalid("its JSON is not of the expected shape")
+            throw invalid("unexpected JSON structure")
         }
     }
 

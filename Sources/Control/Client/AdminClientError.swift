@@ -1,18 +1,20 @@
-/// Why a node could not be asked.
+/// A failed admin API request.
 package enum AdminClientError: Error, Equatable, CustomStringConvertible {
-    /// No connection, or no whole answer in time; `reason` is the system's text for it. The node may not run.
+    /// The connection failed or the response timed out, so the node may be down.
+    ///
+    /// `reason` is the system's error message.
     case unreachable(address: String, reason: String)
-    /// Something answered that is no admin endpoint of Apus.
+    /// The response did not come from an Apus admin API.
     case invalidAnswer(address: String, reason: String)
-    /// The node refused the request.
+    /// The node responded with an error status.
     case refused(status: Int, message: String)
 
-    /// One line for an operator.
+    /// A one-line error message.
     package var description: String {
         switch self {
         case .unreachable(let address, let reason): "cannot reach a node at \(address): \(reason)"
-        case .invalidAnswer(let address, let reason): "no valid answer from \(address): \(reason)"
-        case .refused(let status, let message): "the node answered \(status): \(message)"
+        case .invalidAnswer(let address, let reason): "invalid response from \(address): \(reason)"
+        case .refused(let status, let message): "the node returned \(status): \(message)"
         }
     }
 }

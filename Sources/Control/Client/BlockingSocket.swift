@@ -2,11 +2,11 @@ import ApusConfiguration
 import Base
 import Glibc
 
-/// A connected stream socket of a command that has nothing else to do while it waits.
+/// A connected, blocking stream socket for CLI commands.
 struct BlockingSocket: ~Copyable {
     private let descriptor: Int32
 
-    /// An `errno`, or what getaddrinfo(3) said.
+    /// An `errno` or a getaddrinfo(3) error.
     enum Failure: Error {
         case system(Int32)
         case resolution(String)
@@ -14,7 +14,7 @@ struct BlockingSocket: ~Copyable {
 
         var text: String {
             switch self {
-            case .system(EAGAIN): "no answer in time"
+            case .system(EAGAIN): "timed out"
             case .system(let code): String(cString: strerror(code))
             case .resolution(let text): text
             case .pathTooLong: "the path is too long for a socket"
@@ -22,7 +22,9 @@ struct BlockingSocket: ~Copyable {
         }
     }
 
-    /// Connects; `timeout` holds for the connection and for each read and write.
+    /// Connects to an endpoint.
+    ///
+    /// `timeout` applies to connecting and to each read and write.
     init(to endpoint: Endpoint, timeout: Duration) throws(Failure) {
         var failure = Failure.resolution("no address")
         for address in try Self.addresses(of: endpoint) {
@@ -54,7 +56,9 @@ struct BlockingSocket: ~Copyable {
         }
     }
 
-    /// Receives what is there, up to 64 KiB; empty at the end of the stream.
+    /// Receives up to 64 KiB.
+    ///
+    /// Returns an empty array at EOF.
     func receive() throws(Failure) -> [UInt8] {
         var chunk = [UInt8](repeating: 0, count: 65_536)
         while true {

@@ -1,13 +1,13 @@
-/// A ban or an operator's limit that holds.
+/// An active ban or operator-set rate limit.
 package struct BanReport: Sendable, Equatable, JSONRecord {
     /// An address, a network, or `key-` and a hash.
     package var client = ""
-    /// Requests a minute that it may send; nil for none at all.
+    /// The allowed requests per minute, or nil for a full ban.
     package var limit: Int?
     package var reason = ""
-    /// The node that has made it.
+    /// The node that created the ban.
     package var origin = ""
-    /// In seconds since 1970.
+    /// The start of the ban, in Unix seconds.
     package var since = 0.0
     package var until = 0.0
 
@@ -25,11 +25,11 @@ package struct BanReport: Sendable, Equatable, JSONRecord {
 
 /// The body of `/v1/bans`.
 package struct BansDocument: Sendable, Equatable, JSONRecord {
-    /// A list of addresses at the node that is asked.
+    /// The state of an IP list on the queried node.
     package struct List: Sendable, Equatable, Codable {
         package var name: String
         package var entries: Int
-        /// Why it could not be read the last time.
+        /// The error from the last attempt to load the list.
         package var error: String?
 
         private enum CodingKeys: String, CodingKey { case name, entries, error }
@@ -39,11 +39,13 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
         }
     }
 
-    /// The newest first, and not all where there are many.
+    /// The bans, newest first.
+    ///
+    /// A long list is truncated.
     package var bans: [BanReport] = []
     package var count = 0
     package var lists: [List] = []
-    /// Why a command's change is not on the node's disk.
+    /// The reason the change could not be saved to disk, if any.
     package var notKept: String?
 
     package init() {}
@@ -56,23 +58,27 @@ package struct BansDocument: Sendable, Equatable, JSONRecord {
     }
 }
 
-/// An operator's command to ban a client, to limit it, or to take that back.
+/// An operator's request to ban, rate-limit or unban a client.
 package struct BanOrder: Sendable, Equatable {
     package var client: String
-    /// Nil takes a ban back.
+    /// The ban's duration.
+    ///
+    /// Nil unbans the client.
     package var duration: Duration?
-    /// Requests a minute; nil for a ban.
+    /// The allowed requests per minute, or nil for a full ban.
     package var limit: Int?
     package var reason = ""
-    /// Addresses that the operator is known to come from, which are never banned.
+    /// The operator's known addresses, which are never banned.
     package var own: [String] = []
 
     package init(client: String, duration: Duration?) { (self.client, self.duration) = (client, duration) }
 }
 
-/// Knows who is banned, and carries out operators' commands about that.
+/// Lists bans and executes ban commands for the admin API.
 package protocol BanDesk: Sendable {
-    /// The newest bans, or those that hold for one client; nil where that is no address, network or key.
+    /// Returns the newest bans, or those of one client.
+    ///
+    /// Returns nil if `client` is not an address, network or key.
     func report(client: String?, most: Int) async -> BansDocument?
     func carryOut(_ order: BanOrder) async -> CommandOutcome
 }

@@ -14,7 +14,7 @@ enum BanRoutes {
             guard let report = await desk.report(client: query["client"], most: max(0, most)) else {
                 throw RouteTable.Refusal(
                     .badRequest,
-                    "client must be an address, a network or a key as the list has it"
+                    "client must be an address, a network or a key from the ban list"
                 )
             }
             return try .json(report)
@@ -37,7 +37,7 @@ enum BanRoutes {
         let keys = isBan ? ["client", "expires", "limit", "reason", "from"] : ["client"]
         let object = try CommandBody.read(request.body, keys: keys, sample: sample)
         guard case .text(let client)? = object["client"] else {
-            throw .init(message: "must have a client, as \(sample) has")
+            throw .init(message: "client is missing; send an object such as \(sample)")
         }
         var order = BanOrder(
             client: client,
@@ -46,17 +46,17 @@ enum BanRoutes {
         switch object["limit"] {
         case nil, .null: break
         case .integer(let limit) where (1...1_000_000).contains(limit): order.limit = limit
-        default: throw .init(message: "limit must be 1 to 1000000 requests a minute")
+        default: throw .init(message: "limit must be 1 to 1000000 requests per minute")
         }
         if case .text(let reason)? = object["reason"] { order.reason = reason }
         if case .text(let address)? = object["from"] { order.own.append(address) }
-        // The page may be behind a listener of Apus itself.
+        // The dashboard may be served through an Apus listener.
         let forwarded = request.headers[canonicalForm: "X-Forwarded-For"].map(String.init)
         order.own += forwarded + [request.peer].compactMap(\.self)
         return order
     }
 
-    /// The body of a ban that the page sends, with the address that its operator comes from.
+    /// Adds the operator's address to the body of a ban request from the dashboard.
     static func naming(_ address: String?, in body: [UInt8]) -> String {
         guard var ban = try? JSONDocument.decode(Body.self, from: body), ban.expires != nil else {
             return String(decoding: body, as: UTF8.self)
@@ -65,7 +65,7 @@ enum BanRoutes {
         return String(decoding: (try? JSONDocument.encode(ban)) ?? body, as: UTF8.self)
     }
 
-    /// The body that ``order(_:)`` reads.
+    /// The JSON body of a ban request.
     fileprivate struct Body: Codable {
         var client: String
         var expires: String?
@@ -78,17 +78,17 @@ enum BanRoutes {
 }
 
 extension AdminClient {
-    /// The address from which the user of this process has logged in by SSH.
+    /// The SSH client address of the current user, if any.
     static var operatorAddress: String? {
         getenv("SSH_CLIENT").map { String(String(cString: $0).prefix { $0 != " " }) }
     }
 
-    /// The path that asks for the newest bans, or for those of a client.
+    /// The request path that lists the newest bans, or those of one client.
     package static func bansPath(client: String?, most: Int) -> String {
         "\(BanRoutes.path)?most=\(most)" + (client.map { "&client=\(PathName.encoded($0))" } ?? "")
     }
 
-    /// Returns what holds for the client afterwards.
+    /// Sends a ban request and returns the client's resulting bans.
     package func send(_ order: BanOrder) throws(AdminClientError) -> BansDocument {
         guard let duration = order.duration else {
             return try send("DELETE", BanRoutes.path, BanRoutes.Body(client: order.client))
@@ -108,7 +108,7 @@ extension ReportText {
     /// The lines of `apus bans`; `now` is the time in seconds since 1970.
     package static func bans(_ report: BansDocument, now: Double) -> [String] {
         var table = TextTable([
-            ("CLIENT", .left), ("IS", .left), ("ENDS IN", .left), ("AGO", .left), ("BY", .left), ("REASON", .left),
+            ("CLIENT", .left), ("STATE", .left), ("ENDS IN", .left), ("AGO", .left), ("BY", .left), ("REASON", .left),
         ])
         for ban in report.bans {
             table.add([
@@ -117,7 +117,7 @@ extension ReportText {
             ])
         }
         var lines = report.count == 0 ? ["no bans"] : table.lines
-        if report.count > report.bans.count { lines.append("and \(report.count - report.bans.count) earlier ones") }
+        if report.count > report.bans.count { lines.append("and \(report.count - report.bans.count) older bans") }
         guard !report.lists.isEmpty else { return lines }
         var lists = TextTable([("LIST", .left), ("ENTRIES", .right), ("ERROR", .left)])
         for list in report.lists { lists.add([list.name, "\(list.entries)", list.error ?? ""]) }

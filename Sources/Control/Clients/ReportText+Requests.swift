@@ -20,12 +20,12 @@ extension ReportText {
         return PlainText.of(words.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: " "))
     }
 
-    /// The same as JSON, with its line feed.
+    /// Formats a request as a JSON line, including the line feed.
     package static func json(of request: RequestRecord) -> String {
         String(decoding: (try? JSONDocument.encode(request)) ?? [], as: UTF8.self)
     }
 
-    /// The top lists of `apus top`, each as a title and its rows, in so many columns.
+    /// Formats the top lists of `apus top` for a terminal width, each as a title followed by rows.
     package static func lists(_ top: TopReport, columns: Int) -> [[String]] {
         [("CLIENT", top.clients), ("PATH", top.paths), ("FAILURE", top.failures)].filter { !$1.rows.isEmpty }.map {
             title,

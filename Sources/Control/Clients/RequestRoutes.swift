@@ -14,7 +14,7 @@ enum RequestRoutes {
             .init(method: .GET, path: .exactly(paths.requests), use: .personal) { request in
                 let sample = await desk.requests(try filter(request.query))
                 guard !sample.isRefused else {
-                    throw Refusal(.serviceUnavailable, "too many watch the requests; end one")
+                    throw Refusal(.serviceUnavailable, "too many clients are tailing requests; stop one")
                 }
                 return try .json(sample)
             },
@@ -28,7 +28,7 @@ enum RequestRoutes {
     private static func filter(_ text: String) throws(RouteTable.Refusal) -> RequestFilter {
         let query = try Query(text, keys: ["watch", "pool", "status", "path", "client", "slower"])
         guard let watch = query["watch"].flatMap({ UInt64($0) }) else {
-            throw Refusal(.badRequest, "watch must be a number of your choice, the same in each question")
+            throw Refusal(.badRequest, "watch must be a number of your choice, the same in each poll")
         }
         var filter = RequestFilter()
         (filter.watch, filter.pool, filter.path, filter.client) = (watch, query["pool"], query["path"], query["client"])
@@ -43,7 +43,7 @@ enum RequestRoutes {
             else {
                 throw Refusal(
                     .badRequest,
-                    "status must be one such as 404, a class such as 5xx, or a range such as 400-599"
+                    "status must be a code such as 404, a class such as 5xx, or a range such as 400-599"
                 )
             }
             (filter.lowestStatus, filter.highestStatus) = (low, high)
@@ -59,13 +59,13 @@ enum RequestRoutes {
 }
 
 extension AdminClient {
-    /// The path that asks for requests; keys without a value are left out.
+    /// Builds the `/v1/requests` path, omitting query parameters that have no value.
     package static func requestsPath(_ query: KeyValuePairs<String, String?>) -> String {
         let pairs = query.compactMap { key, value in value.map { "\(key)=\(PathName.encoded($0))" } }
         return RequestRoutes.paths.requests + "?" + pairs.joined(separator: "&")
     }
 
-    /// `/v1/top`, read.
+    /// Fetches `/v1/top`.
     package func top(most: Int) throws(AdminClientError) -> TopReport {
         try read(TopReport.self, at: "\(RequestRoutes.paths.top)?most=\(most)")
     }

@@ -1,13 +1,17 @@
 package import Statistics
 
-/// The body of `/v1/top`: who has asked most in the last minutes, for what, and what has failed.
+/// The body of `/v1/top`: the most frequent clients, paths and failures of the last few minutes.
 package struct TopReport: Sendable, Equatable, Codable {
     package struct Row: Sendable, Equatable, Codable {
         package var name: String
         package var requests: Int
-        /// Of a client: how many of its requests have failed.
+        /// The number of failed requests.
+        ///
+        /// Set for client rows only.
         package var failures: Int?
-        /// Of a client: its requests in each minute, the present one first.
+        /// Requests per minute, current minute first.
+        ///
+        /// Set for client rows only.
         package var minutes: [Int]?
 
         private enum CodingKeys: String, CodingKey { case name, requests, failures, minutes }
@@ -15,7 +19,9 @@ package struct TopReport: Sendable, Equatable, Codable {
 
     package struct List: Sendable, Equatable, Codable {
         package var rows: [Row]
-        /// By how much a count may be too low; what has no row has no more than the last row and this.
+        /// The maximum undercount.
+        ///
+        /// An unlisted item has at most the last row's count plus this value.
         package var error: Int
 
         private enum CodingKeys: String, CodingKey { case rows, error }
@@ -25,18 +31,18 @@ package struct TopReport: Sendable, Equatable, Codable {
         }
     }
 
-    /// The present one included.
+    /// The window length in minutes, including the current one.
     package var minutes = TopMinutes.count
     package var requests: Int
     package var clients: List
     package var paths: List
     package var failures: List
-    /// Living members whose requests are missing.
+    /// Live members whose requests are not included.
     package var missing: [String]
 
     private enum CodingKeys: String, CodingKey { case minutes, requests, clients, paths, failures, missing }
 
-    /// `most`: Rows of each list.
+    /// Creates a report with at most `most` rows per list.
     package init(_ top: TopMinutes, missing: [String], most: Int) {
         let sum = top.minutes.reduce(into: TopTraffic()) { $0.add($1) }
         (requests, self.missing) = (sum.requests, missing)
@@ -50,9 +56,11 @@ package struct TopReport: Sendable, Equatable, Codable {
     }
 }
 
-/// Knows the requests of all nodes.
+/// Provides request samples and top lists for the whole cluster.
 package protocol RequestDesk: Sendable {
-    /// Those that have matched since the last question with this filter; the first question begins the watch.
+    /// Returns the requests that matched since the last poll with this filter.
+    ///
+    /// The first poll starts the watch.
     func requests(_ filter: RequestFilter) async -> RequestSample
     func top(most: Int) async -> TopReport
 }

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-/// Reads and writes commands about a pool's list of backends.
+/// Encodes and decodes the bodies of requests that add or remove a backend.
 ///
 /// `POST /v1/pools/{pool}/backends` adds one, `DELETE /v1/pools/{pool}/backends/{backend}` removes one.
 enum AdditionBody {
@@ -39,11 +39,11 @@ enum AdditionBody {
         )
     }
 
-    /// The body that the functions above read as this command.
+    /// Encodes a command as a JSON request body.
     static func bytes(_ command: AdditionCommand) -> String {
         var body = Body(expires: command.expires?.text)
         if case .add(let weight) = command.change { (body.address, body.weight) = (command.backend, weight) }
-        // The object holds texts and a number only, and encoding those cannot fail.
+        // The object contains only strings and a number, so encoding cannot fail.
         return String(decoding: (try? JSONDocument.encode(body)) ?? [], as: UTF8.self)
     }
 

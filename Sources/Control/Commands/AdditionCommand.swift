@@ -1,16 +1,19 @@
-/// An operator's command about a pool's list of backends, for every node of the cluster.
+/// A cluster-wide command that adds a backend to a pool or removes one.
 package struct AdditionCommand: Sendable, Equatable {
     package var pool: String
-    /// The backend's address; for one that is removed, its name will do.
+    /// The backend's address.
+    ///
+    /// A removal also accepts its name.
     package var backend: String
     package var change: Change
-    /// After how long it ends by itself; nil for never.
+    /// The time until the change expires, or nil for never.
     package var expires: Duration?
 
     package enum Change: Sendable, Equatable {
-        /// The pool is to have the backend, with this weight, 0 to 256; nil for 1, or the configured one.
+        /// Adds the backend with a weight of 0 to 256.
+        ///
+        /// Nil uses the configured weight, or 1.
         case add(weight: Int?)
-        /// The pool is to have it no more.
         case remove
     }
 
@@ -22,29 +25,29 @@ package struct AdditionCommand: Sendable, Equatable {
     }
 }
 
-/// What became of a command about a pool's list of backends.
+/// The result of adding or removing a backend.
 package enum AdditionOutcome: Sendable, Equatable {
-    /// The decision is in force on this node, and is on its way to the others.
+    /// The change is applied on this node and is propagating to the others.
     case done(CommandedAddition)
-    /// The text is no valid address; answered 400.
+    /// The address is invalid (400).
     case bad(String)
-    /// The pool or the backend does not exist; answered 404.
+    /// The pool or the backend does not exist (404).
     case missing(String)
-    /// The command contradicts what the pool has; answered 409.
+    /// The command conflicts with the pool's state (409).
     case conflict(String)
-    /// The node cannot do it now; answered 503.
+    /// The node cannot execute the command now (503).
     case unavailable(String)
 }
 
-/// The answer to a command about a pool's list of backends.
+/// The response to a request that adds or removes a backend.
 package struct CommandedAddition: Codable, Sendable, Equatable {
     package var pool: String
     package var address: String
-    /// What operators have decided about it now; nil when the pool's configuration holds.
+    /// The backend's current override, or nil if the pool's configuration applies.
     package var addition: AdditionReport?
-    /// Why the decision is not on the disk of the node that was asked, so that a restart may undo it; nil when it is.
+    /// The reason the change could not be saved to disk, in which case a restart may undo it.
     package var notKept: String?
-    /// Members that run a release which does not know such commands, and go on as before.
+    /// Members whose release is too old to support the command, and which ignore it.
     package var earlierReleases: [String]
 
     package init(

@@ -1,23 +1,27 @@
-/// An operator's command about one backend, for every node of the cluster.
+/// A cluster-wide command that changes a backend's weight or drain state.
 package struct BackendCommand: Sendable, Equatable {
     package var pool: String
     package var backend: String
     package var change: Change
-    /// After how long it ends by itself; nil for never, and for what takes an earlier command back.
+    /// The time until the override expires.
+    ///
+    /// Nil if it never expires, or if the command clears an override.
     package var expires: Duration?
-    /// Whether it holds on when the lists that the pool is made from leave the backend out.
+    /// Whether the override stays when service discovery no longer lists the backend.
     package var isKept: Bool
 
     package enum Change: Sendable, Equatable {
-        /// Its weight, 0 to 256; nil for the configured one.
+        /// Sets the weight, 0 to 256.
+        ///
+        /// Nil restores the configured weight.
         case weight(Int?)
-        /// Whether it takes no new work.
+        /// Drains or undrains the backend.
         case drain(Bool)
 
-        /// What the reports of decisions call it.
+        /// The kind of change as shown in override reports.
         var reported: DecisionReport.Change { if case .weight = self { .weight } else { .drain } }
 
-        /// Whether it takes an earlier command back, so that there is nothing to expire.
+        /// Whether the change clears an override, in which case it cannot expire.
         var isReset: Bool { self == .weight(nil) || self == .drain(false) }
     }
 
@@ -31,17 +35,19 @@ package struct BackendCommand: Sendable, Equatable {
 }
 
 package enum CommandOutcome: Sendable, Equatable {
-    /// The decision is in force on this node, and is on its way to the others.
+    /// The change is applied on this node and is propagating to the others.
     case done
-    /// The same, but the decision could not be written to this node's disk, for this reason; the answer says so.
+    /// The change is applied but could not be saved to disk.
+    ///
+    /// The response includes the reason.
     case notKept(String)
-    /// What the command names does not exist (any more); answered 404.
+    /// The command's target does not exist (404).
     case missing(String)
-    /// The command contradicts what the node is doing; answered 409.
+    /// The command conflicts with the node's state (409).
     case conflict(String)
-    /// The node cannot do it now; answered 503.
+    /// The node cannot execute the command now (503).
     case unavailable(String)
 
-    /// The outcome of every command at a node that takes none.
-    package static let noCommands = CommandOutcome.unavailable("this node takes no commands")
+    /// The outcome on a node that does not accept commands.
+    package static let noCommands = CommandOutcome.unavailable("this node does not accept commands")
 }

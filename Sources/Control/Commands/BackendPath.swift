@@ -1,7 +1,7 @@
 /// The path of a backend in the admin API, `/v1/pools/{pool}/backends/{backend}`.
 ///
-/// Names of backends hold `:`, `/`, `%` and brackets. Written, all but letters, digits and `-._~` is percent-encoded; read, a
-/// `/` may stand as it is, since the backend is all the rest of the path.
+/// Backend names can contain `:`, `/`, `%` and brackets. Encoding escapes everything except letters, digits and `-._~`.
+/// Parsing accepts a literal `/`, because the backend name is the rest of the path.
 struct BackendPath: Equatable {
     private static let prefix = "/v1/pools/"
     private static let middle = "/backends/"
@@ -9,15 +9,15 @@ struct BackendPath: Equatable {
     var pool: String
     var backend: String
 
-    /// Names that need not be valid ones.
+    /// Creates a path without validating the names.
     init(pool: String, backend: String) {
         self.pool = pool
         self.backend = backend
     }
 
-    /// Reads a path; nil when it is of another form.
+    /// Parses a path, or returns nil if it is not a backend path.
     ///
-    /// Throws ``CommandBody/Problem`` when it is of this form, but its names are not percent-encoded UTF-8.
+    /// Throws ``CommandBody/ParseError`` if the names are not percent-encoded UTF-8.
     init?(_ path: String) throws(CommandBody.Problem) {
         guard let (pool, backend) = Self.parts(of: path) else { return nil }
         guard let pool = PathName.decoded(pool), let backend = PathName.decoded(backend) else {
@@ -26,7 +26,7 @@ struct BackendPath: Equatable {
         self.init(pool: pool, backend: backend)
     }
 
-    /// Whether a path is of this form, whatever names it holds.
+    /// Whether a path matches the pattern, without validating the names.
     static func matches(_ path: String) -> Bool { parts(of: path) != nil }
 
     var text: String {

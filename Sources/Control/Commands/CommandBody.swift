@@ -1,16 +1,18 @@
 import ApusConfiguration
 
-/// Reads the JSON objects that commands come as.
+/// Parses the JSON bodies of admin commands.
 ///
-/// They are read strictly, since a misspelt key would leave a backend in use that an operator believes drained.
+/// Parsing is strict, because a misspelled key would leave a backend in use that the operator believes is drained.
 enum CommandBody {
-    /// Why a body is no command; answered 400.
+    /// An invalid request body, which results in a 400.
     struct Problem: Error, Equatable {
         var message: String
     }
 
     private static let weights = 0...256
-    /// How long a decision may last that ends by itself; one for longer should have no end.
+    /// The allowed lifetime of an expiring override.
+    ///
+    /// A longer override should be permanent.
     private static let expiries = Duration.seconds(1)...Duration.seconds(8_760 * 3_600)
 
     /// The body of `PUT /v1/pools/{pool}/backends/{backend}`.
@@ -29,13 +31,13 @@ enum CommandBody {
         var command = BackendCommand(pool: path.pool, backend: path.backend, change: change)
         guard !change.isReset || object["expires"] == nil && object["keep"] == nil else {
             throw Problem(
-                message: "expires goes with a weight or with drain: true, not with what takes one back; so does keep"
+                message: "expires and keep require a weight or drain: true; omit them when clearing an override"
             )
         }
         if let value = object["expires"] { command.expires = try expiry(value) }
         if let value = object["keep"] { command.isKept = try truth(value, key: "keep") }
         guard command.expires == nil || !command.isKept else {
-            throw Problem(message: "expires and keep exclude each other")
+            throw Problem(message: "expires and keep are mutually exclusive")
         }
         return command
     }
@@ -49,12 +51,12 @@ enum CommandBody {
         return try truth(value, key: "drain")
     }
 
-    /// The body of a command whose path says all: nothing, or an empty object.
+    /// Checks that a body is empty or an empty object.
     static func checkEmpty(_ bytes: [UInt8]) throws(Problem) {
         if !bytes.isEmpty { _ = try read(bytes, keys: [], sample: "{}") }
     }
 
-    /// The body that ``command(_:about:)`` reads as this command.
+    /// Encodes a backend command as a JSON request body.
     static func bytes(_ command: BackendCommand) -> String {
         let change =
             switch command.change {
@@ -65,16 +67,18 @@ enum CommandBody {
         return "{\(change)\(end)\(command.isKept ? ", \"keep\": true" : "")}"
     }
 
-    /// The body that ``drain(_:)`` reads as this command.
+    /// Encodes a node drain command as a JSON request body.
     static func bytes(drain isDraining: Bool) -> String { "{\"drain\": \(isDraining)}" }
 
-    /// Reads an object that has no other keys than these; `sample` is the example that errors show.
+    /// Parses an object and rejects unknown keys.
+    ///
+    /// `sample` is the example shown in errors.
     static func read(_ bytes: [UInt8], keys: [String], sample: String) throws(Problem) -> [String: JSONValue] {
         let value: JSONValue
         do {
             value = try JSONDocument.decode(JSONValue.self, from: bytes)
         } catch {
-            throw Problem(message: "the body is no JSON; send an object such as \(sample)")
+            throw Problem(message: "the body is not valid JSON; send an object such as \(sample)")
         }
         guard case .object(let object) = value else {
             throw Problem(message: "must be an object such as \(sample)")
@@ -82,7 +86,7 @@ enum CommandBody {
         if let unknown = object.keys.filter({ !keys.contains($0) }).min() {
             throw Problem(
                 message: "unknown key \"\(unknown.prefix(64))\"; "
-                    + (keys.isEmpty ? "there is none to give" : "known keys are \(keys.joined(separator: ", "))")
+                    + (keys.isEmpty ? "no keys are allowed" : "known keys are \(keys.joined(separator: ", "))")
             )
         }
         return object
@@ -101,7 +105,7 @@ enum CommandBody {
         return value
     }
 
-    /// Reads a duration after which a command ends.
+    /// Parses the `expires` duration.
     static func expiry(_ value: JSONValue) throws(Problem) -> Duration {
         guard case .text(let text) = value, let duration = Duration(text: text), expiries.contains(duration) else {
             let range = "\(expiries.lowerBound.text) to \(expiries.upperBound.text)"
@@ -111,14 +115,14 @@ enum CommandBody {
     }
 }
 
-/// A JSON value as far as commands need it.
+/// The subset of JSON values that commands use.
 enum JSONValue: Decodable, Equatable {
     case null
     case truth(Bool)
     case integer(Int)
     case text(String)
     case object([String: JSONValue])
-    /// Something no command has, such as a list or a fraction.
+    /// A value that no command uses, such as an array or a fraction.
     case other
 
     init(from decoder: any Decoder) throws {
@@ -146,7 +150,7 @@ enum JSONValue: Decodable, Equatable {
     private static func members(of object: KeyedDecodingContainer<Key>) throws -> [String: JSONValue] {
         var members: [String: JSONValue] = [:]
         for key in object.allKeys {
-            // No command has an object within its object, so such a value is not read, however deep it goes.
+            // Commands have no nested objects, so skip them instead of recursing.
             let isNested = (try? object.nestedContainer(keyedBy: Key.self, forKey: key)) != nil
             members[key.stringValue] = isNested ? .other : try object.decode(JSONValue.self, forKey: key)
         }

@@ -1,13 +1,15 @@
 package import Statistics
 
-/// The answer to a command about a backend.
+/// The response to a weight or drain command.
 package struct CommandedBackend: Codable, Sendable, Equatable {
     package var pool: String
-    /// The backend as it is now; nil where it is gone.
+    /// The backend's current state, or nil if it no longer exists.
     package var backend: BackendReport?
-    /// Why the decision is not on the disk of the node that was asked, so that a restart may undo it; nil when it is.
+    /// The reason the override could not be saved to disk, in which case a restart may undo it.
     package var notKept: String?
-    /// Whether what was decided ends with the backend's address; nil in answers of earlier releases.
+    /// Whether the override ends when the backend's address leaves the pool.
+    ///
+    /// Nil in responses from older releases.
     package var endsWithAddress: Bool?
 
     private enum CodingKeys: String, CodingKey {
@@ -18,6 +20,6 @@ package struct CommandedBackend: Codable, Sendable, Equatable {
 }
 
 extension CommandOutcome {
-    /// Why a decision that holds may not outlive the node; nil for all others.
+    /// The reason an applied change could not be saved to disk, if any.
     var reasonNotKept: String? { if case .notKept(let reason) = self { reason } else { nil } }
 }

@@ -1,9 +1,9 @@
-/// The path of a pool's list of backends in the admin API, `/v1/pools/{pool}/backends`, percent-encoded as ``PathName`` has it.
+/// The admin API path `/v1/pools/{pool}/backends`, percent-encoded by ``PathName``.
 enum ListPath {
     private static let prefix = "/v1/pools/"
     private static let suffix = "/backends"
 
-    /// Whether a path is of this form, whatever name it holds.
+    /// Whether a path matches the pattern, without validating the name.
     static func matches(_ path: String) -> Bool { part(of: path) != nil }
 
     static func text(_ pool: String) -> String { prefix + PathName.encoded(pool) + suffix }

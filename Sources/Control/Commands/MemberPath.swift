@@ -1,8 +1,8 @@
-/// The path of a member in the admin API, `/v1/members/{member}`, percent-encoded as ``PathName`` has it.
+/// The admin API path `/v1/members/{member}`, percent-encoded by ``PathName``.
 enum MemberPath {
     private static let prefix = "/v1/members/"
 
-    /// Whether a path is of this form, whatever name it holds.
+    /// Whether a path matches the pattern, without validating the name.
     static func matches(_ path: String) -> Bool { path.hasPrefix(prefix) && path.count > prefix.count }
 
     static func text(_ name: String) -> String { prefix + PathName.encoded(name) }

@@ -1,14 +1,14 @@
 import Base
 
-/// Names within the paths of the admin API.
+/// Percent-encodes and decodes names in admin API paths.
 enum PathName {
-    /// What is wrong with a path whose names cannot be read.
+    /// The error for a path with invalid percent-encoding.
     static let problem = CommandBody.Problem(message: "the path must be UTF-8, percent-encoded (%25 for %)")
 
-    /// Writes a name: all but letters, digits and `-._~` is percent-encoded.
+    /// Percent-encodes everything except letters, digits and `-._~`.
     static func encoded(_ name: String) -> String { PercentText.escaped(name.utf8) }
 
-    /// Reads a name; nil when it is no percent-encoded UTF-8.
+    /// Decodes a name, or returns nil if it is not percent-encoded UTF-8.
     static func decoded(_ text: Substring) -> String? {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8)[...]

@@ -1,20 +1,21 @@
-/// What became of a reload of the configuration.
+/// The result of a configuration reload.
 package enum ReloadOutcome: Sendable, Equatable {
-    /// The file's configuration is in force.
     case applied
-    /// Nothing has changed; every reason in a line of its own, as `apus check` prints them; never empty. Answered 422.
+    /// Nothing changed (422).
+    ///
+    /// Carries one or more reasons, as `apus check` prints them.
     case refused([String])
-    /// The file's configuration is in force, except for what these lines name; never empty. Answered 422.
+    /// The configuration was applied except for the one or more listed failures (422).
     case incomplete([String])
-    /// The node cannot do it now, and nothing has changed; answered 503.
+    /// The node cannot reload now, and nothing changed (503).
     case unavailable(String)
 
-    /// What came of it, for a status line.
+    /// A short description for the status line.
     package var summary: String {
         switch self {
         case .applied: "was applied"
-        case .incomplete: "was applied, but for a listener"
-        case .refused, .unavailable: "was refused"
+        case .incomplete: "was applied, except for a listener"
+        case .refused, .unavailable: "was rejected"
         }
     }
 }

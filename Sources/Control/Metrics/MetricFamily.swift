@@ -1,19 +1,20 @@
 package import Statistics
 
-/// A metric with all its samples, as Prometheus knows it.
+/// A Prometheus metric family.
 package struct MetricFamily: Sendable, Equatable {
-    /// The whole name, prefix `apus_` and unit included; a counter's ends in `_total`.
+    /// The full name, including the `apus_` prefix and the unit.
+    ///
+    /// Counter names end in `_total`.
     package var name: String
-    /// What it counts, in one sentence.
+    /// The one-sentence HELP text.
     package var help: String
-    /// How samples are to be read.
     package var kind: Kind
     /// The samples; no two with the same labels.
     package var samples: [MetricSample]
 
-    /// How samples are to be read.
+    /// The Prometheus metric type.
     package enum Kind: String, Sendable, Equatable {
-        /// Only grows, from 0 at the start of the process.
+        /// Increases monotonically from 0 at process start.
         case counter
         /// Goes up and down.
         case gauge
@@ -28,7 +29,7 @@ package struct MetricFamily: Sendable, Equatable {
     }
 }
 
-/// A metric as a line of a table: its samples are made of records, such as the reports of pools.
+/// A metric definition that derives its samples from records, such as pool reports.
 package struct Metric<Record>: Sendable {
     private let name: String
     private let help: String
@@ -44,7 +45,7 @@ package struct Metric<Record>: Sendable {
         Metric(name: name, help: help, kind: .counter) { value($0).map { [MetricSample(.integer($0))] } ?? [] }
     }
 
-    /// One sample for each value of a further label.
+    /// Defines a counter with one sample for each value of an additional label.
     package static func counter(
         _ name: String,
         _ help: String,
@@ -75,7 +76,7 @@ package struct Metric<Record>: Sendable {
         return Metric(name: name, help: help, kind: .gauge, samples: metric.samples)
     }
 
-    /// A gauge with a fraction.
+    /// Defines a floating-point gauge.
     package static func real(
         _ name: String,
         _ help: String,
@@ -102,7 +103,7 @@ package struct Metric<Record>: Sendable {
 }
 
 extension MetricFamily {
-    /// The metrics of a table, in its order.
+    /// Builds a family for each metric definition, in order.
     package static func all<Record>(
         _ table: [Metric<Record>],
         _ records: [(labels: [MetricSample.Label], record: Record)]
@@ -112,7 +113,7 @@ extension MetricFamily {
 }
 
 package struct MetricSample: Sendable, Equatable {
-    /// Labels that say what the value belongs to, in the order in which they are written.
+    /// The sample's labels, in output order.
     package var labels: [Label]
     package var value: Value
 
@@ -129,7 +130,9 @@ package struct MetricSample: Sendable, Equatable {
         }
     }
 
-    /// A value of one of three forms; a histogram's belongs to ``MetricFamily/Kind/histogram`` only.
+    /// A sample value.
+    ///
+    /// Only ``MetricFamily/Kind/histogram`` families have histogram values.
     package enum Value: Sendable, Equatable {
         case integer(Int)
         case real(Double)
@@ -141,7 +144,7 @@ package struct MetricSample: Sendable, Equatable {
         self.value = value
     }
 
-    /// States a value that has no labels.
+    /// Creates a sample without labels.
     package init(_ value: Value) {
         self.init([], value)
     }

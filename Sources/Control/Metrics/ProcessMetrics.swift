@@ -1,14 +1,14 @@
 import Base
 import Glibc
 
-/// Metrics of the process itself, read from `/proc` when asked.
+/// Process metrics, read from `/proc` on each scrape.
 package enum ProcessMetrics {
-    /// Memory, processor time, descriptors and build; what cannot be read is left out.
+    /// Returns memory, CPU, file descriptor and build metrics, omitting any that cannot be read.
     package static func read() -> [MetricFamily] {
         var families = [
             MetricFamily(
                 name: "apus_build_info",
-                help: "What this build is; the value is always 1.",
+                help: "Build information; the value is always 1.",
                 kind: .gauge,
                 samples: [.init([.init("version", BuildInfo.version), .init("build", BuildInfo.build)], .integer(1))]
             )
@@ -21,7 +21,7 @@ package enum ProcessMetrics {
         }
         var limit = rlimit()
         if getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 {
-            families.append(gauge("max_fds", "Most file descriptors it may open.", .real(Double(limit.rlim_cur))))
+            families.append(gauge("max_fds", "Maximum number of open file descriptors.", .real(Double(limit.rlim_cur))))
         }
         return families
     }
@@ -34,7 +34,7 @@ package enum ProcessMetrics {
             gauge("resident_memory_bytes", "Resident memory.", .integer(resident)),
             MetricFamily(
                 name: "apus_process_cpu_seconds_total",
-                help: "Processor time used, in user mode and in the kernel.",
+                help: "Total user and system CPU time.",
                 kind: .counter,
                 samples: [.init(.real(Double(stat.userTicks &+ stat.systemTicks) / ticksPerSecond))]
             ),
@@ -58,7 +58,7 @@ package enum ProcessMetrics {
             .flatMap { Int($0.dropFirst("btime ".count)) }
     }
 
-    /// The text of a file of the kernel's; nil when it cannot be read.
+    /// Reads a `/proc` file, or returns nil on failure.
     private static func text(of path: String) -> String? {
         // `/proc/stat` of a host with hundreds of cores stays below a MiB.
         (try? NamedFile(path: path, sizeMax: 1 << 20)).map { String(decoding: $0.bytes, as: UTF8.self) }
@@ -69,7 +69,7 @@ package enum ProcessMetrics {
         defer { closedir(directory) }
         var count = 0
         while readdir(directory) != nil { count += 1 }
-        // Not "." and "..", nor the descriptor that reads the directory.
+        // Exclude ".", ".." and the descriptor used to read the directory.
         return max(0, count - 3)
     }
 }

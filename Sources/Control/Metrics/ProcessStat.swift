@@ -8,12 +8,12 @@ struct ProcessStat: Equatable {
     var startTicks: UInt64
     var residentPages: UInt64
 
-    /// Reads the file's one line; nil when it is not of the form that the manual describes.
+    /// Parses the file's single line, or returns nil if it is malformed.
     init?(line: String) {
         // The second field is the program's name in parentheses and may itself hold spaces and parentheses.
         guard let nameEnd = line.lastIndex(of: ")") else { return nil }
         let fields = line[line.index(after: nameEnd)...].split(whereSeparator: \.isWhitespace)
-        // The manual counts from 1 and the first field here is its third.
+        // The man page numbers fields from 1, and `fields` starts at field 3.
         func field(_ number: Int) -> UInt64? {
             let index = number - 3
             return fields.indices.contains(index) ? UInt64(fields[index]) : nil

@@ -64,7 +64,7 @@ package enum PrometheusText {
         text += " \(value)\n"
     }
 
-    /// Go's ParseFloat reads what Swift writes, but for the names of the special values.
+    /// Formats a number for Go's ParseFloat, which differs from Swift only in the names of special values.
     private static func number(_ value: Double) -> String {
         if value.isNaN { return "NaN" }
         if value.isInfinite { return value < 0 ? "-Inf" : "+Inf" }
@@ -73,13 +73,13 @@ package enum PrometheusText {
     }
 
     private static func escape(_ text: String, quotes: Bool) -> String {
-        // Nearly all are plain, and thousands of backends have many lines each.
+        // Fast path: few strings need escaping, and thousands of backends produce many lines each.
         guard
             text.utf8.contains(where: {
                 $0 == UInt8(ascii: "\\") || $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\"")
             })
         else { return text }
-        // By scalar: "\r\n" is one Character, and its line feed must not pass.
+        // Iterate by scalar, because "\r\n" is one Character and its line feed must be escaped.
         var escaped = ""
         for scalar in text.unicodeScalars {
             switch scalar {

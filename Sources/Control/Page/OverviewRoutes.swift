@@ -3,11 +3,13 @@ import NIOHTTP1
 import Statistics
 import Synchronization
 
-/// The page, and what it shows: `/`, `/v1/cluster`, `/v1/cluster/history` and `/v1/cluster/events`.
+/// The routes of the dashboard and its data: `/`, `/v1/cluster`, `/v1/cluster/history` and `/v1/cluster/events`.
 enum OverviewRoutes {
     private typealias Refusal = RouteTable.Refusal
 
-    /// Clients that follow the cluster's events at a time; for each the node asks the cluster once a second.
+    /// The maximum number of event stream clients.
+    ///
+    /// Each one makes the node query the cluster once per second.
     private static let watchersMax = 32
 
     static func all(_ sources: ControlSources) -> [RouteTable.Entry] {
@@ -29,11 +31,11 @@ enum OverviewRoutes {
             .init(method: .GET, path: .exactly("/v1/cluster/events"), use: .report) { request in
                 try checkSite(request)
                 guard let place = watchers.take() else {
-                    throw Refusal(.serviceUnavailable, "\(watchersMax) pages are open at this node; close one")
+                    throw Refusal(.serviceUnavailable, "\(watchersMax) dashboards are open on this node; close one")
                 }
                 let first = try await overview(request, sources)
                 return .events(first) {
-                    // The place is taken for as long as the client is served.
+                    // Hold the slot for as long as the stream is open.
                     withExtendedLifetime(place) {}
                     return (try? await overview(request, sources))?.body
                 }
@@ -44,7 +46,7 @@ enum OverviewRoutes {
     private static func overview(_ request: ControlRequest, _ sources: ControlSources) async throws -> ControlResponse {
         let query = try Query(request.query, keys: ["member", "pool"])
         let pools = query.all("pool")
-        // No pool has an empty name, so `pool=` asks for the backends of none.
+        // No pool has an empty name, so `pool=` selects no backends.
         let question = OverviewQuestion(member: query["member"], pools: pools.isEmpty ? nil : Set(pools))
         guard var overview = await sources.overview(question) else {
             throw Refusal(.notFound, "no member is named \"\(question.member?.prefix(64) ?? "")\"")
@@ -58,20 +60,22 @@ enum OverviewRoutes {
         switch (query["pool"], query["backend"]) {
         case (nil, nil): return nil
         case (let pool?, let backend?): return TallySubject(.backend, pool, backend)
-        default: throw Refusal(.badRequest, "pool and backend go together")
+        default: throw Refusal(.badRequest, "pool and backend must be given together")
         }
     }
 
-    /// Refuses pages of other origins: they cannot read the events, but could have the node make them.
+    /// Rejects cross-origin requests, which cannot read the events but could make the node generate them.
     private static func checkSite(_ request: ControlRequest) throws(RouteTable.Refusal) {
         let site = request.headers.first(name: "Sec-Fetch-Site") ?? "none"
         guard site == "none" || site == "same-origin" else {
-            throw Refusal(.forbidden, "a page of another place may not watch")
+            throw Refusal(.forbidden, "cross-origin event streams are not allowed")
         }
     }
 }
 
-/// A limited number of places for clients, each taken until its holder is released.
+/// Limits concurrent clients.
+///
+/// A slot is released when it is deinitialized.
 private final class WatcherSlots: Sendable {
     final class Slot: Sendable {
         let places: WatcherSlots
@@ -86,7 +90,7 @@ private final class WatcherSlots: Sendable {
 
     init(max: Int) { self.max = max }
 
-    /// Takes a place; nil when there is none.
+    /// Acquires a slot, or returns nil if none is free.
     func take() -> Slot? {
         let isFree = taken.withLock { taken in
             guard taken < max else { return false }

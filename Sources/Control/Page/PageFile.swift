@@ -3,7 +3,7 @@ import NIOHTTP1
 import Page
 
 struct PageFile: Sendable {
-    /// Where the browser finds it.
+    /// The URL path.
     var path: String
     var type: String
     var body: ByteBuffer
@@ -21,9 +21,9 @@ struct PageFile: Sendable {
         }
     }
 
-    /// What a browser lets the page do: load its own files, send requests to where it came from, and nothing else.
+    /// Security headers that restrict the dashboard to same-origin assets and requests.
     ///
-    /// No other page may show it in a frame, where it could trick users into clicks, or make use of its files.
+    /// Other sites may neither frame the dashboard (clickjacking) nor load its assets.
     static let protection: HTTPHeaders = [
         "Content-Security-Policy":
             "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "

@@ -5,12 +5,11 @@ import NIOHTTP1
 import NIOPosix
 import Synchronization
 
-/// Serves a node's page on loopback, for users whose browser cannot reach the node itself: its API is on a Unix socket, or needs
-/// a token.
+/// Serves a node's dashboard on loopback, for an admin API that is on a Unix socket or requires a token.
 ///
-/// It passes on the page's own requests, and nothing else. ``PageVisitor`` says who may send them.
+/// Only the dashboard's requests are forwarded. ``PageVisitor`` authenticates them.
 package final class PageRelay: Sendable {
-    /// What requests are checked by, and the client that passes them on to the node.
+    /// Authenticates requests and forwards them to the node.
     fileprivate final class Asking: Sendable {
         let visitor: Mutex<PageVisitor>
         let client: AdminClient
@@ -24,13 +23,13 @@ package final class PageRelay: Sendable {
     private let path: String
     private let server: ControlServer
 
-    /// Describes a relay; nothing is opened before ``run()``.
+    /// Creates a proxy, which does not listen until ``run()``.
     ///
     /// - Parameters:
     ///   - client: Sends requests to the node.
-    ///   - port: The port on loopback; 0 for the kernel's choice.
-    ///   - group: Where it runs.
-    ///   - logger: For what goes wrong.
+    ///   - port: The loopback port, or 0 for an ephemeral port.
+    ///   - group: The event loop group to run on.
+    ///   - logger: Receives errors.
     package init(to client: AdminClient, port: Int, group: any EventLoopGroup, logger: Logger) {
         let (visitor, path) = PageVisitor.random()
         let asking = Asking(visitor, client)
@@ -40,9 +39,9 @@ package final class PageRelay: Sendable {
         }
     }
 
-    /// The link that opens the page, and works once; waits until the page is served.
+    /// The single-use link that opens the dashboard.
     ///
-    /// Throws ``ControlError`` when it cannot be.
+    /// Waits until the server is listening, and throws ``ControlError`` if it cannot listen.
     package var link: String {
         get async throws { "http://\(try await server.boundAddress.text)\(path)" }
     }
@@ -54,9 +53,9 @@ package final class PageRelay: Sendable {
 }
 
 extension PageRelay.Asking {
-    /// A document that leads from the link to the page.
+    /// An HTML page that redirects from the single-use link to the dashboard.
     ///
-    /// After a redirect, browsers would take the request for one of the site that the link stood on, and not send the cookie.
+    /// After an HTTP redirect, browsers would attribute the request to the linking site and omit the cookie.
     private static let welcome = """
         <!doctype html>
         <meta charset="utf-8">
@@ -91,7 +90,7 @@ extension PageRelay.Asking {
             guard first.status == .ok else { return first }
             return .events(first) {
                 let next = await self.ask(.GET, "/v1/cluster\(query)")
-                // The page then connects again, and gets the error as an answer.
+                // After an error the dashboard reconnects and receives the error as a response.
                 return next.status == .ok ? next.body : nil
             }
         case .GET where Self.reports.contains(path):
@@ -108,10 +107,10 @@ extension PageRelay.Asking {
             return await ask(request.method, path, BanRoutes.naming(AdminClient.operatorAddress, in: request.body))
         default: break
         }
-        return .error(.notFound, "the page has no use for \(request.method) \(path)")
+        return .error(.notFound, "the dashboard does not serve \(request.method) \(path)")
     }
 
-    /// Asks the node, on a thread that may wait.
+    /// Sends a request to the node from the blocking thread pool.
     private func ask(_ method: HTTPMethod, _ target: String, _ json: String? = nil) async -> ControlResponse {
         let client = self.client
         do {

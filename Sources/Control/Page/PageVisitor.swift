@@ -1,51 +1,54 @@
 import NIOHTTP1
 
-/// Decides who may see the page that ``PageRelay`` serves: the browser that opened its link, and nobody else on this host.
+/// Restricts ``PageRelay`` to the browser that opened its link, keeping out other users of the host.
 ///
-/// The link holds a key that works once. It becomes a cookie, which the browser sends to this page's own paths alone: other
-/// programs that listen on the same address do not get it, since only the link contains the path.
+/// The link's single-use key is exchanged for a cookie scoped to a secret path prefix. Other programs listening on the
+/// same IP address never receive the cookie, because only the link contains that prefix.
 struct PageVisitor: Sendable {
-    /// What to do with a request.
+    /// The result of authorizing a request.
     enum Verdict: Equatable {
-        /// Answer it; its path is that of the node's own.
+        /// Forward the request to this path on the node.
         case pass(path: String)
-        /// The link was followed: set the cookie, and go on to the page.
+        /// The link was opened.
+        ///
+        /// Set the cookie and redirect to the dashboard.
         case welcome
         case refuse(HTTPResponseStatus, String)
     }
 
-    /// What the page's paths begin with.
+    /// The secret prefix of all dashboard paths.
     let folder: String
     /// The value of the cookie.
     private let secret: String
-    /// The key of the link, which works once; nil when it was used.
+    /// The link's single-use key, or nil once it has been used.
     private var key: String?
 
-    /// A visitor with these secrets, which nobody may be able to guess.
+    /// Creates a session.
+    ///
+    /// All three values must be unguessable.
     init(folder: String, key: String, secret: String) {
         self.folder = "/\(folder)/"
         self.key = key
         self.secret = secret
     }
 
-    /// A visitor with random secrets, and the link's path.
+    /// Creates a session with random secrets, and returns it with the link's path.
     static func random() -> (visitor: PageVisitor, link: String) {
         let (folder, key) = (randomText(), randomText())
         let visitor = PageVisitor(folder: folder, key: key, secret: randomText())
         return (visitor, "\(visitor.folder)?key=\(key)")
     }
 
-    /// The cookie, for no other site and no script.
+    /// The `Set-Cookie` value, which scripts and other sites cannot use.
     var cookie: String { "apus=\(secret); Path=\(folder); HttpOnly; SameSite=Strict" }
 
     mutating func decide(_ request: ControlRequest) -> Verdict {
         let hosts = request.headers["Host"]
-        // Otherwise somebody could make a name of his own lead here, and so have browsers take this page for one of his (DNS
-        // rebinding).
+        // Prevents DNS rebinding.
         guard hosts.count == 1, let host = hosts.first, AdminAdmission.isFixed(host) else {
-            return .refuse(.forbidden, "ask by an address or by localhost")
+            return .refuse(.forbidden, "use an IP address or localhost")
         }
-        guard request.path.hasPrefix(folder) else { return .refuse(.notFound, "use the link that apus page printed") }
+        guard request.path.hasPrefix(folder) else { return .refuse(.notFound, "use the link that apus dashboard printed") }
         let isKnown = request.headers["Cookie"].contains { field in
             field.split(separator: ";").contains { pair in
                 let pair = pair.drop { $0 == " " }
@@ -58,14 +61,14 @@ struct PageVisitor: Sendable {
                 return .welcome
             }
             if isKnown { return .welcome }
-            return .refuse(.forbidden, "this link was used before; end apus page and call it again for another one")
+            return .refuse(.forbidden, "this link has already been used; restart apus dashboard for a new one")
         }
-        guard isKnown else { return .refuse(.forbidden, "use the link that apus page printed") }
-        guard isOwnPage(request, host: host) else { return .refuse(.forbidden, "a page of another place may not ask") }
+        guard isKnown else { return .refuse(.forbidden, "use the link that apus dashboard printed") }
+        guard isOwnPage(request, host: host) else { return .refuse(.forbidden, "cross-origin requests are not allowed") }
         return .pass(path: "/" + request.path.dropFirst(folder.count))
     }
 
-    /// Whether a request comes from the page itself, or from the person who opens it.
+    /// Whether a request comes from the dashboard itself or from direct navigation.
     private func isOwnPage(_ request: ControlRequest, host: String) -> Bool {
         let site = request.headers.first(name: "Sec-Fetch-Site") ?? "same-origin"
         guard site == "same-origin" || site == "none" else { return false }

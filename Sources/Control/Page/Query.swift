@@ -1,12 +1,12 @@
 import NIOHTTP1
 
-/// The query of a request's target, read: what is given twice has several values.
+/// A parsed query string, in which a repeated key has multiple values.
 struct Query {
     private var values: [String: [String]] = [:]
 
-    /// Reads a query such as `member=lb-1&pool=web`.
+    /// Parses a query such as `member=lb-1&pool=web`.
     ///
-    /// Throws for keys that are not known, since whoever sends one expects something of it, and for what is not percent-encoded.
+    /// Throws on invalid percent-encoding, and on unknown keys so that they are not silently ignored.
     init(_ text: String, keys: [String]) throws(RouteTable.Refusal) {
         for part in text.split(separator: "&") {
             let pair = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
@@ -24,7 +24,7 @@ struct Query {
         }
     }
 
-    /// The first value of a key; nil without one, and for an empty one.
+    /// The first value of a key, or nil if it is missing or empty.
     subscript(key: String) -> String? { values[key]?.first.flatMap { $0.isEmpty ? nil : $0 } }
 
     func all(_ key: String) -> [String] { values[key] ?? [] }

@@ -1,22 +1,20 @@
-/// An operator's decision that a pool has a backend or does not, which has not been taken back.
+/// An active override that adds a backend to a pool or removes one.
 package struct AdditionReport: Sendable, Equatable, JSONRecord {
     package var pool = ""
     package var address = ""
     package var change = Change.added
-    /// The weight of one that was added; nil for one that was removed.
+    /// The weight of an added backend, or nil for a removed one.
     package var weight: Int?
-    /// The name of the node it was decided on.
+    /// The node on which the override was made.
     package var origin = ""
-    /// Seconds until it ends by itself; nil for never.
+    /// Seconds until the override expires, or nil for never.
     package var expiresSeconds: Double?
 
     package enum Change: String, Sendable, Equatable, Codable {
-        /// The pool has the backend.
         case added = "added"
         case removed = "removed"
     }
 
-    /// A report to be read into.
     package init() {}
 
     package init(

@@ -1,19 +1,21 @@
-/// A name for which the cluster orders certificates.
+/// The state of an ACME-managed domain name.
 package struct CertificateReport: Sendable, Equatable, JSONRecord {
     package var name = ""
-    /// Who issued the certificate in use; nil without one.
+    /// The issuer of the current certificate, if there is one.
     package var issuer: String?
-    /// Seconds until it expires, negative when it has; nil without one.
+    /// Seconds until the current certificate expires.
+    ///
+    /// Negative if it has expired, nil if there is none.
     package var expiresSeconds: Int?
-    /// Seconds until the next one is ordered, 0 when that is due.
+    /// Seconds until the next order, or 0 if one is due.
     package var nextSeconds: Int?
-    /// The member that orders a certificate now; nil for none.
+    /// The member that is currently ordering a certificate, if any.
     package var orderedBy: String?
-    /// Attempts that failed since the last certificate.
+    /// The number of failed attempts since the last issuance.
     package var failures = 0
-    /// Why the last attempt failed; nil when none did.
+    /// The error of the last attempt, if it failed.
     package var error: String?
-    /// The way in which the name is proved to the authority, as ACME calls it; nil where the node does not say.
+    /// The ACME challenge type, or nil if the node does not report it.
     package var proof: String?
 
     package init() {}

@@ -1,33 +1,41 @@
 /// The cluster a node belongs to; `cluster` in `/v1/status`.
 package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     package var name = ""
-    /// An identifier of the key that packets are sealed with, which does not give the key away; nil without a key.
+    /// A non-secret identifier of the gossip encryption key, or nil if there is no key.
     package var keyID: String?
-    /// Whether packets are not sealed, by the operator's explicit wish.
+    /// Whether the operator explicitly disabled gossip encryption.
     package var insecure = false
     /// Whether the state was pulled from another member since the node started.
     package var joined = false
-    /// Whether no other member is known to live, though the configuration names some; nil from a node that does not tell.
+    /// Whether seeds are configured but no other member is known to be alive.
+    ///
+    /// Nil if not reported.
     package var alone: Bool?
-    /// Whether it is alone although some configured members are on other hosts, or cannot be looked up; nil from a node that does
-    /// not tell.
+    /// Whether the node is alone although some seeds are on other hosts or cannot be resolved.
+    ///
+    /// Nil if not reported.
     package var cutOff: Bool?
-    /// The protocol number of gossip that all living members understand, which grows with releases; nil from a node that does not
-    /// know such numbers.
+    /// The gossip protocol version that all live members support.
+    ///
+    /// Nil from releases without protocol versions.
     package var protocolNumber: Int?
 
-    /// Members to join that do not take part; nil from a node that does not tell.
+    /// Seeds that are not in the cluster.
+    ///
+    /// Nil if not reported.
     package var missingSeeds: [Trouble]?
-    /// Living members that not all traffic of this node reaches; nil from a node that does not tell.
+    /// Live members to which some of this node's traffic is blocked.
+    ///
+    /// Nil if not reported.
     package var blockedMembers: [Trouble]?
 
-    /// What is wrong with a member to join, or with a member.
+    /// A problem with a seed or a member.
     package struct Trouble: Sendable, Equatable, JSONRecord {
-        /// A member to join as the configuration has it, or a member's name.
+        /// The configured seed address, or the member's name.
         package var name = ""
-        /// A word for programs, such as `other_key` or `tcp_blocked`.
+        /// A machine-readable code, such as `other_key` or `tcp_blocked`.
         package var trouble = ""
-        /// What is wrong, and what to do.
+        /// A description of the problem and its remedy.
         package var text = ""
 
         package init() {}
@@ -43,7 +51,6 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
         }
     }
 
-    /// A report to be read into.
     package init() {}
 
     package init(

@@ -1,30 +1,29 @@
-/// A decision of an operator that holds, of any kind.
+/// An active backend override of any kind.
 package struct DecisionReport: Sendable, Equatable, JSONRecord {
-    /// What is decided about a backend.
+    /// The kind of override.
     package enum Change: String, Sendable, Equatable, Codable {
         case weight = "weight"
-        /// That it gets no new work.
+        /// The backend receives no new requests or connections.
         case drain = "drain"
         case added = "added"
         case removed = "removed"
     }
 
     package var pool = ""
-    /// The backend's name, or its address where it was added or removed.
+    /// The backend's name, or its address if it was added or removed.
     package var backend = ""
     package var change = Change.drain
-    /// The weight that was decided; nil for a decision about something else.
+    /// The overriding weight, if the override sets one.
     package var weight: Int?
-    /// The name of the node it was decided on.
+    /// The node on which the override was made.
     package var origin = ""
-    /// When, in seconds since 1970.
+    /// The creation time in Unix seconds.
     package var decidedAt = 0.0
-    /// Seconds until it ends by itself; nil for never.
+    /// Seconds until the override expires, or nil for never.
     package var expiresSeconds: Double?
-    /// Whether it also ends once the lists that the pool is made from have left the backend out for a while.
+    /// Whether the override also ends after service discovery has omitted the backend for a while.
     package var endsWithAddress = false
 
-    /// A report to be read into.
     package init() {}
 
     package mutating func fields(_ json: inout JSONFields) throws {

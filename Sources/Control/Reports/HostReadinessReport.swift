@@ -1,14 +1,15 @@
-/// Whether a host should receive traffic; the body of `/readyz` on a health socket that the host's instances share.
+/// The body of `/readyz` on a health socket that a host's instances share.
 ///
-/// The front sends to the host, and whichever instances are ready take what comes: so the host is ready while any is.
+/// The layer 4 load balancer targets the host, and any ready instance accepts the traffic. So the host is ready while
+/// at least one instance is.
 package struct HostReadinessReport: Sendable, Equatable, Codable {
-    /// The name of the instance that answers.
+    /// The name of the responding instance.
     package var instance: String
     package var own: ReadinessReport
-    /// The other instances by name: whether each is known to be ready, and why not.
+    /// The readiness of the host's other instances, by name.
     package var siblings: [String: ReadinessReport.Check]
 
-    /// True when the instance that answers or any other is ready.
+    /// Whether any instance on the host is ready.
     package var ready: Bool { own.ready || siblings.values.contains(where: \.ok) }
 
     package init(instance: String, own: ReadinessReport, siblings: [String: ReadinessReport.Check]) {
@@ -22,7 +23,7 @@ package struct HostReadinessReport: Sendable, Equatable, Codable {
         case instanceReady = "instance_ready"
     }
 
-    /// Reads the checks; both verdicts follow from them.
+    /// Decodes the checks, from which `ready` and `instance_ready` are derived.
     package init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         typealias Checks = [String: ReadinessReport.Check]

@@ -1,18 +1,17 @@
 import Base
 
-/// The text of a JSON document while it is written, with sorted keys, and with escapes for all characters that would control the
-/// terminal of somebody who reads it there.
+/// An output buffer for JSON that sorts object keys and escapes terminal control characters.
 struct JSONBuffer {
     /// An object or array that is being written.
     private struct Open {
         let isObject: Bool
-        /// Where its text begins.
+        /// The container's start offset in `bytes`.
         let start: Int
         /// The index of its first member in `members`.
         let firstMember: Int
     }
 
-    /// A key and its value, as they stand in the text.
+    /// The byte offsets of an object member's key and value.
     private struct Member {
         let start: Int
         let keyEnd: Int
@@ -21,7 +20,7 @@ struct JSONBuffer {
 
     private(set) var bytes: [UInt8] = []
     private var open: [Open] = []
-    /// Those of all open objects.
+    /// The members of all open objects.
     private var members: [Member] = []
 
     /// The number of open objects and arrays.
@@ -34,7 +33,9 @@ struct JSONBuffer {
         bytes.append(UInt8(ascii: isObject ? "{" : "["))
     }
 
-    /// Begins a member of the object at a depth, whose value has to follow.
+    /// Writes a key into the object at `depth`.
+    ///
+    /// The caller must write the value next.
     mutating func beginMember(_ key: String, depth: Int) {
         end(downTo: depth)
         endMember()
@@ -44,13 +45,15 @@ struct JSONBuffer {
         bytes.append(UInt8(ascii: ":"))
     }
 
-    /// Begins an element of the array at a depth, which has to follow.
+    /// Starts an element of the array at `depth`.
+    ///
+    /// The caller must write the value next.
     mutating func beginElement(depth: Int) {
         end(downTo: depth)
         if bytes.count > open[depth - 1].start + 1 { bytes.append(UInt8(ascii: ",")) }
     }
 
-    /// Ends all objects and arrays but so many.
+    /// Closes open containers until `depth` remain.
     mutating func end(downTo depth: Int) {
         precondition(depth <= open.count, "a container was used after its parent")
         while let last = open.last, open.count > depth {
@@ -64,7 +67,7 @@ struct JSONBuffer {
         if let last = open.last, members.count > last.firstMember { members[members.count - 1].end = bytes.count }
     }
 
-    /// Puts the members into the order of their keys.
+    /// Sorts an object's members by key and closes the object.
     private mutating func endObject(_ object: Open) {
         endMember()
         let sorted = members[object.firstMember...].sorted { one, other in
@@ -124,10 +127,12 @@ struct JSONBuffer {
 
     mutating func append(_ number: some BinaryInteger & CustomStringConvertible) { bytes += number.description.utf8 }
 
-    /// Throws `EncodingError` for infinity and what is no number.
+    /// Appends a number.
+    ///
+    /// Throws `EncodingError` for infinity and NaN.
     mutating func append(_ number: some BinaryFloatingPoint & CustomStringConvertible) throws {
         guard number.isFinite else {
-            throw EncodingError.invalidValue(number, .init(codingPath: [], debugDescription: "JSON has no \(number)"))
+            throw EncodingError.invalidValue(number, .init(codingPath: [], debugDescription: "not valid JSON: \(number)"))
         }
         let digits = number.description
         bytes += (digits.hasSuffix(".0") ? digits.dropLast(2) : digits[...]).utf8

@@ -1,12 +1,12 @@
 import FoundationEssentials
 
-/// JSON in the one form this target writes: keys sorted, so that equal values are equal bytes, and a final line feed.
+/// Encodes canonical JSON, with sorted keys and a trailing line feed, and decodes JSON.
 enum JSONDocument {
     static func encode(_ value: some Encodable) throws -> [UInt8] {
         try JSONWriter.text(of: value, showsTraffic: value is any TrafficDocument) + [UInt8(ascii: "\n")]
     }
 
-    /// Reads a value; throws `DecodingError`.
+    /// Decodes a value, or throws `DecodingError`.
     static func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws -> Value {
         let decoder = JSONDecoder()
         if let key = JSONFields.trafficKey, type is any TrafficDocument.Type { decoder.userInfo[key] = true }

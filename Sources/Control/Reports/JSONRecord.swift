@@ -1,6 +1,6 @@
-/// A value whose keys in JSON stand in one list, by which it is both written and read.
+/// A value that lists its JSON keys once, for both encoding and decoding.
 package protocol JSONRecord: Codable {
-    /// A value to be read into.
+    /// Creates an empty value to decode into.
     init()
 
     mutating func fields(_ json: inout JSONFields) throws
@@ -17,7 +17,7 @@ extension JSONRecord {
         guard let writer = encoder as? JSONWriter else {
             throw EncodingError.invalidValue(
                 self,
-                .init(codingPath: [], debugDescription: "JSONDocument writes records")
+                .init(codingPath: [], debugDescription: "a JSONRecord must be encoded with JSONDocument")
             )
         }
         var (value, json) = (self, JSONFields(writer))
@@ -25,10 +25,12 @@ extension JSONRecord {
     }
 }
 
-/// A document with the traffic of pools and backends, which leaves out their keys without a value; others have counts, and null.
+/// Marks a document that reports traffic rates for pools and backends and omits nil values.
+///
+/// Other documents report counters and encode nil as null.
 protocol TrafficDocument {}
 
-/// The keys of an object that is written or read.
+/// Encodes or decodes the fields of one JSON object.
 package struct JSONFields {
     struct Key: CodingKey {
         let stringValue: String
@@ -43,7 +45,7 @@ package struct JSONFields {
     /// Whether the object is a part of a ``TrafficDocument``.
     let showsTraffic: Bool
     private let input: KeyedDecodingContainer<Key>?
-    /// What writes the object, and its depth there.
+    /// The writer and the object's nesting depth, when encoding.
     private var output: (writer: JSONWriter, depth: Int)?
 
     fileprivate init(_ decoder: any Decoder) throws {
@@ -62,30 +64,32 @@ package struct JSONFields {
         try output.writer.encode(value, for: name, depth: output.depth)
     }
 
-    /// A value that every release writes.
+    /// Codes a required field, which every release writes.
     mutating func value<Value: Codable>(_ name: String, _ value: inout Value) throws {
         if let input { value = try input.decode(Value.self, forKey: Key(stringValue: name)) }
         try write(name, value)
     }
 
-    /// A value that may be missing: null then where others have counts, and left out of a ``TrafficDocument``.
+    /// Codes an optional field.
+    ///
+    /// Nil is omitted in a ``TrafficDocument`` and encoded as null elsewhere.
     mutating func value<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         if showsTraffic { try optional(name, &value) } else { try nullable(name, &value) }
     }
 
-    /// A value that earlier releases do not write, for which another one stands then.
+    /// Codes a field that older releases omit, in which case it decodes as `missing`.
     mutating func added<Value: Codable>(_ name: String, _ value: inout Value, missing: Value) throws {
         if let input { value = try input.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) ?? missing }
         try write(name, value)
     }
 
-    /// A value that may be missing, and is null then: scripts may rely on the key.
+    /// Codes an optional field that is null when nil, so scripts can rely on the key.
     mutating func nullable<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         try optional(name, &value)
         if value == nil { try write(name, value) }
     }
 
-    /// A value that may be missing, and its key with it.
+    /// Codes an optional field that is omitted when nil.
     mutating func optional<Value: Codable>(_ name: String, _ value: inout Value?) throws {
         if let input { value = try input.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) }
         if let value { try write(name, value) }

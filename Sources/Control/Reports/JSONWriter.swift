@@ -1,9 +1,9 @@
-/// Writes values as a ``JSONBuffer``.
+/// A streaming JSON encoder that writes into a ``JSONBuffer``.
 ///
-/// Reports of thousands of backends are asked for each second. Foundation's encoder keeps a tree of the whole document, and needs
-/// several times as long for them.
+/// Reports on thousands of backends are requested every second. Foundation's encoder builds a tree of the whole
+/// document and takes several times as long.
 ///
-/// A nested container ends with the next value that its parent gets.
+/// A nested container is closed when its parent receives the next value.
 final class JSONWriter: Encoder {
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
@@ -13,7 +13,9 @@ final class JSONWriter: Encoder {
 
     private init(showsTraffic: Bool) { self.showsTraffic = showsTraffic }
 
-    /// The text of a value; throws `EncodingError` for a number that JSON has no form for.
+    /// Encodes a value.
+    ///
+    /// Throws `EncodingError` for infinity and NaN.
     static func text(of value: some Encodable, showsTraffic: Bool = false) throws -> [UInt8] {
         let writer = JSONWriter(showsTraffic: showsTraffic)
         try writer.encode(value)
@@ -75,7 +77,7 @@ extension JSONWriter: SingleValueEncodingContainer {
         let (depth, start) = (text.depth, text.bytes.count)
         try value.encode(to: self)
         text.end(downTo: depth)
-        // A value without any property.
+        // The value has no properties.
         if text.bytes.count == start { text.append(literal: "{}") }
     }
 }

@@ -2,46 +2,46 @@
 package struct MemberReport: Sendable, Equatable, JSONRecord {
     package var name = ""
     package var state = State.alive
-    /// Where it takes packets, as it advertises.
+    /// The member's advertised gossip address.
     package var address = ""
     package var host = ""
-    /// Its number among those that share its host; nil when it was started without one.
+    /// The instance number on its host, if it was started with one.
     package var instance: Int?
-    /// Its zone; nil when none is configured.
     package var zone: String?
     package var version = ""
-    /// Whether it should receive traffic.
+    /// Whether the member should receive traffic.
     package var ready = false
-    /// Whether it takes no new work and finishes the old.
+    /// Whether the member is finishing in-flight work and accepting no more.
     package var draining = false
-    /// When its process began, in milliseconds since 1970.
+    /// The process start time in Unix milliseconds.
     package var epoch = 0
-    /// Exchanges it is serving, as it last reported.
+    /// The last reported number of in-flight exchanges.
     package var inFlight = 0
-    /// New exchanges a second it takes, as it last reported.
+    /// The last reported rate of new exchanges.
     package var requestsPerSecond = 0.0
-    /// Seconds since its last report; nil when this node never had one.
+    /// Seconds since the member's last report, or nil if none was received.
     package var ageSeconds: Double?
-    /// Seconds since it was found dead or left; nil while it lives, and from a node that does not tell.
+    /// Seconds since the member died or left.
+    ///
+    /// Nil if it is alive, or if not reported.
     package var goneSeconds: Double?
-    /// Whether only TCP reaches it: UDP seems to be blocked.
+    /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
     package var tcpOnly = false
-    /// The protocol number of gossip that it understands, which grows with releases; nil until it has told this node.
+    /// The member's gossip protocol version, or nil until it has reported one.
     package var protocolNumber: Int?
-    /// Whether it is the node that was asked.
+    /// Whether this is the responding node.
     package var isOwn = false
 
     package enum State: String, Sendable, Equatable, Codable, CaseIterable {
         case alive = "alive"
-        /// Some member had no answer from it.
+        /// The member missed a probe.
         case suspect = "suspect"
-        /// It did not answer for long enough.
+        /// The member stayed unresponsive until the suspicion timed out.
         case dead = "dead"
-        /// It announced that it leaves.
+        /// The member left gracefully.
         case left = "left"
     }
 
-    /// A report to be read into.
     package init() {}
 
     package init(

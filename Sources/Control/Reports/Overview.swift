@@ -2,9 +2,9 @@ package import Statistics
 
 /// A request for the state of the cluster.
 package struct OverviewQuestion: Sendable, Equatable {
-    /// The member whose numbers are wanted; nil for the sums of all.
+    /// The member to report on, or nil for cluster totals.
     package var member: String?
-    /// Pools whose backends are wanted; nil for all.
+    /// The pools whose backends to include, or nil for all.
     package var pools: Set<String>?
 
     package init(member: String? = nil, pools: Set<String>? = nil) {
@@ -13,13 +13,15 @@ package struct OverviewQuestion: Sendable, Equatable {
     }
 }
 
-/// A request for the course of traffic over the last quarter of an hour.
+/// A query for the traffic history of the last 15 minutes.
 package struct CourseQuestion: Sendable, Equatable {
-    /// The member whose numbers are wanted; nil for the sums of all.
+    /// The member to report on, or nil for cluster totals.
     package var member: String?
-    /// The backend whose traffic is wanted; nil for all traffic and that of each pool.
+    /// The backend to report on, or nil for total and per-pool traffic.
     package var backend: TallySubject?
-    /// The time up to which the client has all, in seconds since 1970 as in the last answer.
+    /// Only samples after this time are returned.
+    ///
+    /// It is in Unix seconds, taken from the previous response.
     package var after: UInt64
 
     package init(member: String? = nil, backend: TallySubject? = nil, after: UInt64 = 0) {
@@ -29,28 +31,30 @@ package struct CourseQuestion: Sendable, Equatable {
     }
 }
 
-/// The whole cluster at a moment, as one of its nodes puts it together: the body of `/v1/cluster`.
+/// A snapshot of the whole cluster, aggregated by one node.
+///
+/// This is the body of `/v1/cluster`.
 package struct Overview: Sendable, JSONRecord, TrafficDocument {
-    /// The name of the node that was asked.
+    /// The name of the responding node.
     package var node = ""
-    /// In seconds since 1970.
+    /// The snapshot time in Unix seconds.
     package var time = 0.0
     /// The member whose report this is; nil for the sum of all.
     package var member: String?
-    /// nil without one.
+    /// Nil on a standalone node.
     package var cluster: ClusterStatus?
-    /// Every member that is remembered, by name.
+    /// All known members, sorted by name.
     package var members: [MemberReport] = []
-    /// Living members that did not answer, so that their numbers are missing.
+    /// Live members that did not respond, so their statistics are missing.
     package var silent: [String] = []
-    /// Living members whose releases do not report numbers.
+    /// Live members whose release is too old to report statistics.
     package var older: [String] = []
     package var report = NodeReport()
     /// Nil before the first rollout.
     package var rollouts: RolloutsDocument?
-    /// Why the client may send no commands; nil when it may.
+    /// The reason the caller may not send commands, or nil if it may.
     var commandsRefused: String?
-    /// Set where the client may ask for requests, top lists and bans.
+    /// True if the caller may read requests, top lists and bans, otherwise nil.
     package internal(set) var showsPeople: Bool?
 
     package init() {}

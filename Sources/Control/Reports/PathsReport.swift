@@ -1,18 +1,18 @@
-/// Which members reach which, as they found out when an operator asked; the answer to `POST /v1/members/check`.
+/// The result of a connectivity check between members, returned by `POST /v1/members/check`.
 package struct PathsReport: Sendable, Equatable, Codable {
-    /// A member that was to be reached and was asked.
+    /// A member included in the check.
     package struct Member: Sendable, Equatable, Codable {
         package var name: String
-        /// Where it takes packets and transfers, as it advertises.
+        /// The member's advertised gossip address.
         package var address: String
-        /// Whether it counts as living; others died within the last ten minutes.
+        /// Whether the member is alive.
+        ///
+        /// If not, it died within the last ten minutes.
         package var living: Bool
-        /// Whether it answered the question which members it reaches.
         package var answer: Answer
 
         private enum CodingKeys: String, CodingKey { case name, address, living, answer }
 
-        /// States what is known of a member.
         package init(name: String, address: String, living: Bool = true, answer: Answer = .told) {
             self.name = name
             self.address = address
@@ -21,27 +21,25 @@ package struct PathsReport: Sendable, Equatable, Codable {
         }
     }
 
-    /// Whether a member answered the question which others it reaches.
+    /// Whether a member reported which peers it can reach.
     package enum Answer: String, Sendable, Equatable, Codable {
-        /// It answered which members it reaches.
         case told = "told"
-        /// It runs a release that cannot answer that.
+        /// The member's release does not support the check.
         case older = "older"
-        /// It could not be asked over TCP, or did not answer in time.
+        /// The member was unreachable over TCP or timed out.
         case silent = "silent"
     }
 
-    /// A path from one member to another on which UDP, TCP or both do not get through, or may not.
+    /// A path between two members on which UDP or TCP is blocked or could not be verified.
     package struct Fault: Sendable, Equatable, Codable {
         package var from: String
-        /// The member that is to be reached.
+        /// The destination member.
         package var to: String
-        /// Whether UDP passes; nil when that was not found out.
+        /// Whether UDP gets through, or nil if unknown.
         package var udp: Bool?
-        /// Whether TCP passes; nil when that was not found out.
+        /// Whether TCP gets through, or nil if unknown.
         package var tcp: Bool?
 
-        /// States what does not pass.
         package init(from: String, to: String, udp: Bool?, tcp: Bool?) {
             self.from = from
             self.to = to
@@ -49,7 +47,7 @@ package struct PathsReport: Sendable, Equatable, Codable {
             self.tcp = tcp
         }
 
-        /// Writes every key, null where there is nothing.
+        /// Encodes every key, using null for unknown values.
         package func encode(to encoder: any Encoder) throws {
             var container = encoder.container(keyedBy: CodingKeys.self)
             try container.encode(from, forKey: .from)
@@ -63,11 +61,11 @@ package struct PathsReport: Sendable, Equatable, Codable {
         }
     }
 
-    /// The members, the node that was asked included, by name.
+    /// All checked members including the responding node, sorted by name.
     package var members: [Member]
     /// The number of paths on which both UDP and TCP get through.
     package var passing: Int
-    /// All other paths from members that answered.
+    /// The paths from responding members that did not pass.
     package var faults: [Fault]
 
     private enum CodingKeys: String, CodingKey { case members, passing, faults }
@@ -78,6 +76,6 @@ package struct PathsReport: Sendable, Equatable, Codable {
         self.faults = faults
     }
 
-    /// Whether no fault is known.
+    /// Whether no path failed and no member was unresponsive.
     package var isGood: Bool { faults.isEmpty && !members.contains { $0.answer == .silent } }
 }

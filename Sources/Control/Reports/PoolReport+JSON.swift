@@ -1,8 +1,8 @@
 import Base
 package import Statistics
 
-// The keys of pools and backends in `/v1/pools`, which tells the counts and decisions of one node, and in `/v1/cluster`, which
-// tells the traffic of all.
+// The JSON form of pools and backends. `/v1/pools` reports one node's counters and overrides, and `/v1/cluster` reports
+// cluster-wide traffic.
 
 extension PoolReport: JSONRecord {
     package mutating func fields(_ json: inout JSONFields) throws {
@@ -36,10 +36,11 @@ extension PoolReport {
         private enum CodingKeys: String, CodingKey { case backend, state, reason }
     }
 
-    /// The most backends that are told of.
+    /// The maximum number of down backends to list.
     private static var troubledMax: Int { 3 }
 
-    /// The first backends that are down, then the one at which most requests fail, for a pool whose backends are left out.
+    /// A summary for a pool whose backends are omitted: the first few that are down, then the one with the highest
+    /// failure rate.
     private var troubled: [TroubledBackend]? {
         let down = backends.lazy.filter { $0.state == .down }.prefix(Self.troubledMax)
         let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
@@ -84,7 +85,7 @@ extension BackendReport: JSONRecord {
 }
 
 extension BackendReport {
-    /// Both decisions; nil when there is none.
+    /// The weight and drain overrides, or nil if there are none.
     fileprivate var override: Override? {
         get { weightDecision == nil && drainDecision == nil ? nil : Override(weightDecision, drainDecision) }
         set { (weightDecision, drainDecision) = (newValue?.weight, newValue?.drain) }
@@ -136,7 +137,7 @@ extension PoolReport.Source: JSONRecord {
 /// The body of `/v1/pools`.
 struct PoolsDocument: Codable {
     var pools: [PoolReport]
-    /// nil where nothing is wrong with what adds to the configuration file.
+    /// The errors of configuration sources other than the main file, or nil if there are none.
     var faults: [OriginFault]?
 
     private enum CodingKeys: String, CodingKey { case pools, faults }

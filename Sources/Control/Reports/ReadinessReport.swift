@@ -1,11 +1,13 @@
 /// Whether this node should receive traffic, with every check that decides it; the body of `/readyz`.
 package struct ReadinessReport: Sendable, Equatable, Codable {
-    /// The checks by name; names are part of what users see.
+    /// The checks by name.
+    ///
+    /// The names are part of the public API.
     package var checks: [String: Check]
 
     package struct Check: Sendable, Equatable, Codable {
         package var ok: Bool
-        /// Why, in words for an operator.
+        /// A human-readable explanation.
         package var detail: String
 
         private enum CodingKeys: String, CodingKey { case ok, detail }
@@ -16,7 +18,7 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
         }
     }
 
-    /// True when every check holds.
+    /// Whether all checks pass.
     package var ready: Bool { checks.values.allSatisfy(\.ok) }
 
     package init(checks: [String: Check]) {
@@ -27,7 +29,7 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
         case ready, checks
     }
 
-    /// Reads the checks; `ready` follows from them.
+    /// Decodes the checks, from which `ready` is derived.
     package init(from decoder: any Decoder) throws {
         checks = try decoder.container(keyedBy: CodingKeys.self).decode([String: Check].self, forKey: .checks)
     }
@@ -40,7 +42,7 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
     }
 }
 
-/// Whether the process works; the body of `/livez`.
+/// The body of `/livez`.
 struct LivenessReport: Codable, Equatable {
     var live: Bool
     var checks: [String: ReadinessReport.Check]
@@ -49,7 +51,7 @@ struct LivenessReport: Codable, Equatable {
 
     init(live: Bool) {
         self.live = live
-        let detail = live ? "the process answers" : "the process does not work as it should"
+        let detail = live ? "the process is responsive" : "the process is unhealthy"
         checks = ["process": .init(ok: live, detail: detail)]
     }
 }

@@ -1,22 +1,22 @@
-/// A node as a whole; the body of `/v1/status`.
+/// A node's status, the body of `/v1/status`.
 package struct StatusReport: Sendable, Equatable, JSONRecord {
     package var name = ""
-    /// The node's number among those that share its host; nil when it was started without one.
+    /// The instance number on its host, if the node was started with one.
     package var instance: Int?
     package var version = ""
-    /// Whether it should receive traffic.
+    /// Whether the node should receive traffic.
     package var ready = false
-    /// Whether it takes no new work and finishes the old.
+    /// Whether the node is finishing in-flight work and accepting no more.
     package var draining = false
-    /// What `ready` follows from, by name.
+    /// The readiness checks by name.
     package var checks: [String: ReadinessReport.Check] = [:]
     /// Seconds since the node started.
     package var uptimeSeconds = 0.0
-    /// Exchanges it is serving now.
+    /// The number of in-flight exchanges.
     package var inFlight = 0
-    /// Living members of the cluster as this node sees it, itself included; 1 without a cluster.
+    /// The number of live members including this node, which is 1 on a standalone node.
     package var members = 0
-    /// The cluster it belongs to; nil for a single node.
+    /// Nil on a standalone node.
     package var cluster: ClusterStatus?
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []
@@ -34,10 +34,9 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         }
     }
 
-    /// A report to be read into.
     package init() {}
 
-    /// Gathers the values; `ready` and `checks` come from `readiness`.
+    /// Creates a report, taking `ready` and `checks` from `readiness`.
     package init(
         name: String,
         instance: Int?,

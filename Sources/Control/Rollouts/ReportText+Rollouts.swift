@@ -23,10 +23,10 @@ extension ReportText {
 
     package static func served(by member: RolloutsDocument.Member) -> String {
         switch member.part {
-        case .takes: member.serves.map { "\($0)" } ?? "nothing shared"
-        case .own: "its own file: no key rollout"
-        case .earlier: "its own file: an earlier release, or no cluster.key_file"
-        case .silent: "no answer"
+        case .takes: member.serves.map { "\($0)" } ?? "no shared revision"
+        case .own: "local file: no rollout section"
+        case .earlier: "local file: an earlier release, or no cluster.key_file"
+        case .silent: "no response"
         }
     }
 }

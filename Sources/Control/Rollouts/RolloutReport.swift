@@ -1,10 +1,10 @@
 package import Rollouts
 
-/// One rollout as the admin API tells it; times are seconds since 1970.
+/// A rollout as reported by the admin API, with times in Unix seconds.
 package struct RolloutReport: Sendable, Equatable, Codable {
     package struct Step: Sendable, Equatable, Codable {
         package var hosts: [String]
-        /// Nil before it has begun.
+        /// The step's start time, or nil if it has not started.
         package var began: Double?
 
         private enum CodingKeys: String, CodingKey { case hosts, began }
@@ -13,14 +13,17 @@ package struct RolloutReport: Sendable, Equatable, Codable {
     package var id: String
     package var number: Int
     package var hash: String
-    /// The number of what hosts have served before.
+    /// The revision that hosts served before this rollout.
     package var base: Int?
     /// `running`, `done`, `abandoned` or `rejected`.
     package var state: String
     package var steps: [Step]
     package var began: Double
     package var ended: Double?
-    /// These three are left out for who may not roll out: errors quote the configuration.
+    /// The author.
+    ///
+    /// It is omitted with `note` and `reasons` for callers without rollout access, because errors quote the
+    /// configuration.
     package var by: String?
     package var note: String?
     package var reasons: [String]?
@@ -42,13 +45,13 @@ package struct RolloutReport: Sendable, Equatable, Codable {
 
 /// The body of `/v1/rollouts`.
 package struct RolloutsDocument: Sendable, Equatable, Codable {
-    /// A living member.
+    /// The rollout state of a live member.
     package struct Member: Sendable, Equatable, Codable {
         package enum Part: String, Sendable, Codable {
             case takes = "takes"
-            /// Its host has no section `rollout`.
+            /// The host's configuration has no `rollout` section.
             case own = "own"
-            /// It runs a release without rollouts, or the cluster has no key.
+            /// The member's release does not support rollouts, or the cluster has no key.
             case earlier = "earlier"
             case silent = "silent"
         }
@@ -56,7 +59,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         package var name: String
         package var host: String
         package var part: Part
-        /// The number of the configuration that it serves.
+        /// The revision that the member serves.
         package var serves: Int?
         package var errors: [String]?
 
@@ -67,14 +70,16 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         }
     }
 
-    /// The one that holds first.
+    /// The rollouts, starting with the current one.
     package var rollouts: [RolloutReport]
-    /// The number of what hosts serve that no running rollout has reached.
+    /// The revision served by hosts that no running rollout has reached.
     package var settled: Int?
     package var members: [Member]
-    /// What the running rollout waits for.
+    /// A description of what the running rollout is waiting for.
     package var progress: String?
-    /// In the answer to a command: the ID of the rollout that it has begun or ended.
+    /// The ID of the rollout that a command started or aborted.
+    ///
+    /// Set only in command responses.
     package var id: String?
 
     private enum CodingKeys: String, CodingKey { case rollouts, settled, members, progress, id }
@@ -85,7 +90,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         )
     }
 
-    /// The same for everybody who may see the page.
+    /// A copy without authors, notes and errors, safe for any dashboard viewer.
     package var withoutTexts: Self {
         var plain = self
         for index in rollouts.indices {
@@ -96,28 +101,30 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     }
 }
 
-/// What an operator wants rolled out.
+/// The configuration that an operator wants to roll out.
 package enum RolloutSubject: Sendable, Equatable {
-    /// A bundle that has been sent to the node, by its hash.
+    /// An uploaded bundle, identified by its hash.
     case bundle(String)
-    /// An earlier configuration by its number; nil for the one before the present, or for the end of a running rollout.
+    /// An earlier revision.
+    ///
+    /// Nil selects the previous revision, or aborts a running rollout.
     case earlier(Int?)
 }
 
-/// Why a command about rollouts is not carried out.
+/// The reason a rollout command was rejected.
 package struct RolloutRefusal: Error {
     package var text: String
 
     package init(_ text: String) { self.text = text }
 }
 
-/// Knows the rollouts of the cluster, and begins them.
+/// Lists and starts rollouts for the admin API.
 package protocol RolloutDesk: Sendable {
     func report() async -> RolloutsDocument
-    /// Takes the next part of a packed bundle.
+    /// Receives the next chunk of a packed bundle.
     func receive(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutRefusal)
-    /// Returns the ID of the rollout that it has begun or ended.
+    /// Starts or aborts a rollout and returns its ID.
     func begin(_ subject: RolloutSubject, _ wish: Rollout.Wish) async throws(RolloutRefusal) -> UInt64
-    /// The packed bundle of a number; nil for the configuration that is served.
+    /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.
     func bundle(_ number: Int?) async throws(RolloutRefusal) -> [UInt8]
 }

@@ -4,10 +4,14 @@ import NIOHTTP1
 package import Rollouts
 import Statistics
 
-/// `/v1/rollouts` and `/v1/rollouts/files`; bundles pass in parts, so that no request is large.
+/// The routes `/v1/rollouts` and `/v1/rollouts/files`.
+///
+/// Bundles are transferred in chunks to keep requests small.
 enum RolloutRoutes {
     fileprivate static let paths = (all: "/v1/rollouts", files: "/v1/rollouts/files")
-    /// Bytes of a part on the way to a node, which fit a request's body as Base64, and on the way from it.
+    /// The upload and download chunk sizes in bytes.
+    ///
+    /// A Base64-encoded upload chunk fits the request body limit.
     fileprivate static let partSizes = (up: 45_000, down: 4 << 20)
 
     fileprivate struct Part: Codable {
@@ -41,7 +45,7 @@ enum RolloutRoutes {
             CommandRoutes.command(.PUT, .exactly(paths.files), .rollout) { request in
                 guard let part = try? JSONDocument.decode(Part.self, from: request.body), let hash = part.hash,
                     let offset = part.offset, let bytes = Base64.decode(Array(part.data.utf8))
-                else { throw CommandBody.Problem(message: "must have hash, offset and data in Base64") }
+                else { throw CommandBody.Problem(message: "hash, offset and Base64 data are required") }
                 try desk.receive(bytes, at: offset, of: hash)
                 return try .json(Part(data: ""))
             },
@@ -64,7 +68,7 @@ enum RolloutRoutes {
 
     private static func order(_ request: ControlRequest) throws(CommandBody.Problem) -> (RolloutSubject, Rollout.Wish) {
         guard let order = try? JSONDocument.decode(Order.self, from: request.body) else {
-            throw .init(message: "must have watch, requests, by and note, and may have a hash or a number")
+            throw .init(message: "the keys watch, requests, by and note are required; hash and number are optional")
         }
         guard let watch = Duration(text: order.watch), watch <= .seconds(3_600),
             (0...1_000_000).contains(order.requests)
@@ -106,7 +110,7 @@ extension AdminClient {
         return try send("POST", Self.rolloutsPath, order)
     }
 
-    /// The bundle of a number; nil for the one that is served.
+    /// Downloads the bundle of a revision, or of the served revision if `number` is nil.
     package func bundle(_ number: Int?) throws(AdminClientError) -> ConfigurationBundle {
         var packed: [UInt8] = []
         while true {
@@ -116,7 +120,7 @@ extension AdminClient {
             if part.count < RolloutRoutes.partSizes.down || packed.count > ConfigurationBundle.packedSizeMax { break }
         }
         guard let bundle = Packer.value(ConfigurationBundle.self, in: packed) else {
-            throw invalid("its files are damaged")
+            throw invalid("the configuration bundle is corrupt")
         }
         return bundle
     }

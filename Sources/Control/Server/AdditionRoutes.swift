@@ -1,6 +1,6 @@
 import NIOHTTP1
 
-/// The routes that change which backends pools have.
+/// The routes that add backends to pools and remove them.
 enum AdditionRoutes {
     /// `POST /v1/pools/{pool}/backends` and `DELETE /v1/pools/{pool}/backends/{backend}`.
     static func all(_ sources: ControlSources) -> [RouteTable.Entry] {

@@ -3,25 +3,24 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// The admin endpoint: `/metrics`, `/v1/status`, `/v1/members`, `/v1/pools`, commands and the probes, for operators of this node.
+/// The admin API server, which serves metrics, reports, commands and probes.
 ///
-/// It serves from ``run()`` until the graceful shutdown of the task that runs it, or ``stop()``, whichever comes first. A
-/// `ServiceGroup` shuts its services down in reverse order, one after the other: put first in the group it answers until the
-/// node's other services have ended.
+/// It serves from ``run()`` until graceful shutdown or ``stop()``. A `ServiceGroup` shuts services down in reverse
+/// order, so when listed first, this server stays up until the node's other services have stopped.
 package final class AdminServer: Service {
-    /// One for each address.
+    /// One server per address.
     private let servers: [ControlServer]
 
-    /// Describes a server; nothing is opened before ``run()``.
+    /// Creates a server, which does not listen until ``run()``.
     ///
     /// - Parameters:
-    ///   - endpoint: Where it listens, besides the other addresses in `access`.
-    ///   - access: Who may use it.
-    ///   - tokens: What clients on TCP need; nil for nothing.
-    ///   - rolloutTokens: What they need for rollouts; nil where they can make none.
-    ///   - sources: Give its reports and carry out its commands.
-    ///   - group: Where it runs.
-    ///   - logger: For what operators can act on.
+    ///   - endpoint: The primary listen address. `access` may list more.
+    ///   - access: The access settings.
+    ///   - tokens: The tokens required over TCP, or nil if none is required.
+    ///   - rolloutTokens: The tokens required for rollouts over TCP, or nil to disallow them.
+    ///   - sources: The handlers for reports and commands.
+    ///   - group: The event loop group to run on.
+    ///   - logger: Receives actionable errors.
     package init(
         endpoint: Endpoint,
         access: Configuration.AdminAccess = .init(),
@@ -44,9 +43,9 @@ package final class AdminServer: Service {
         }
     }
 
-    /// The first address, with the port that the kernel chose; waits until the server listens on all.
+    /// The bound primary address, available once the server listens on all addresses.
     ///
-    /// Throws ``ControlError`` when it could not listen. Whoever waits must see to it that ``run()`` is called.
+    /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws {
             var stopped: ControlError?
@@ -68,12 +67,14 @@ package final class AdminServer: Service {
     package func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }
-            // The first that fails ends the others.
+            // The first failure cancels the other servers.
             for try await _ in group {}
         }
     }
 
-    /// Ends ``run()`` after the answers in progress; safe to call at any time and more than once.
+    /// Stops the server after in-flight responses complete.
+    ///
+    /// Safe to call at any time and more than once.
     package func stop() async {
         for server in servers { await server.stop() }
     }

@@ -1,10 +1,10 @@
 import NIOHTTP1
 
-/// The path of a name's certificate in the admin API, `/v1/certificates/{name}/renew`, percent-encoded as ``PathName`` has it.
+/// The admin API path `/v1/certificates/{name}/renew`, percent-encoded by ``PathName``.
 enum RenewalPath {
     private static let (prefix, suffix) = ("/v1/certificates/", "/renew")
 
-    /// Whether a path is of this form, whatever name it holds.
+    /// Whether a path matches the pattern, without validating the name.
     static func matches(_ path: String) -> Bool {
         path.hasPrefix(prefix) && path.hasSuffix(suffix) && path.count > prefix.count + suffix.count
     }
@@ -19,7 +19,7 @@ enum RenewalPath {
     }
 }
 
-/// The route that has a certificate ordered anew.
+/// The route that forces a certificate renewal.
 enum CertificateRoutes {
     /// `POST /v1/certificates/{name}/renew`.
     static func all(_ sources: ControlSources) -> [RouteTable.Entry] {

@@ -1,14 +1,17 @@
 import NIOHTTP1
 import Statistics
 
-/// The routes that change something.
+/// The admin routes that change state.
 ///
-/// ``AdminAdmission`` says who may use them. Besides, a browser sends `application/json` for a page of another origin only after a
-/// preflight request, which this endpoint never allows (Fetch, "CORS-safelisted request-header"). Hence 415 for any other type.
+/// ``AdminAdmission`` controls access. As CSRF protection, any content type other than `application/json` gets 415.
+/// Browsers send that type cross-origin only after a preflight request, which this server never allows (Fetch,
+/// "CORS-safelisted request-header").
 enum CommandRoutes {
     private typealias Refusal = RouteTable.Refusal
 
-    /// Reasons that an answer to a refused reload gives, at most; a file of 1 MiB can hold many more mistakes.
+    /// The maximum number of errors in the response to a rejected reload.
+    ///
+    /// A 1 MiB file can contain many more.
     private static let reasonsMax = 1_000
 
     /// `PUT /v1/pools/{pool}/backends/{backend}`, `PUT /v1/node`, `POST /v1/reload`, `POST /v1/members/check` and
@@ -27,7 +30,7 @@ enum CommandRoutes {
             command(.POST, .exactly("/v1/members/check")) { request in
                 try CommandBody.checkEmpty(request.body)
                 guard let report = await sources.checkMembers() else {
-                    throw Refusal(.serviceUnavailable, "this node takes no part in a cluster now")
+                    throw Refusal(.serviceUnavailable, "this node is not currently in a cluster")
                 }
                 return try .json(report)
             },
@@ -39,7 +42,7 @@ enum CommandRoutes {
         ] + AdditionRoutes.all(sources) + CertificateRoutes.all(sources)
     }
 
-    /// A route that takes JSON only, and tells what is wrong with it.
+    /// Creates a route that requires a JSON body and maps parse errors to 400.
     static func command(
         _ method: HTTPMethod,
         _ path: RouteTable.Path,
@@ -65,7 +68,7 @@ enum CommandRoutes {
     ) async throws -> ControlResponse {
         guard let target = try BackendPath(request.path) else { throw Refusal.noSuchPath(request.path) }
         let command = try CommandBody.command(request.body, about: target)
-        // A decision can be taken back even when its backend is gone: it would apply again when the backend returns.
+        // An override can be cleared even if its backend is gone, since it would apply again if the backend returned.
         if !command.change.isReset { _ = try await find(target, in: sources) }
         let outcome = await sources.override(command)
         try check(outcome)
@@ -90,9 +93,9 @@ enum CommandRoutes {
         case .refused(let reasons):
             var told = Array(reasons.prefix(reasonsMax))
             if told.count < reasons.count { told.append("... and \(reasons.count - told.count) more") }
-            return try .refusal("the configuration is refused; nothing has changed", told)
+            return try .refusal("the configuration was rejected; nothing has changed", told)
         case .incomplete(let reasons):
-            return try .refusal("the configuration is in force, but not all of it", reasons)
+            return try .refusal("the configuration was only partly applied", reasons)
         }
     }
 
@@ -107,7 +110,7 @@ enum CommandRoutes {
         return found
     }
 
-    /// Throws what kept a command from being carried out.
+    /// Throws the HTTP error for a failed command.
     static func check(_ outcome: CommandOutcome) throws(RouteTable.Refusal) {
         switch outcome {
         case .done, .notKept: break

@@ -2,52 +2,58 @@ import Base
 import NIOCore
 import NIOHTTP1
 
-/// Answers the requests of one connection, and closes it when its client sends too much or takes too long.
+/// Serves the requests of one control connection and enforces its size limits and timeouts.
 ///
-/// The library's handlers before this one hold the next request back until the answer to the last is complete. So there is one
-/// request at a time: it arrives, its answer is made, the client takes that.
+/// SwiftNIO's pipelining handler holds back the next request until the current response is complete, so this handler
+/// sees one request at a time.
 final class ConnectionHandler: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundOut = HTTPServerResponsePart
 
-    /// Limits on what a client sends and how long it takes.
+    /// The timeouts and size limit of a connection.
     struct Limits: Sendable {
-        /// Time for a request's head to arrive, and between two requests.
+        /// The timeout for receiving a request head, and between requests.
         var idle: TimeAmount
-        /// Time for a request's body to arrive, and again for the answer to be taken.
+        /// The timeout for receiving a request body, and separately for sending the response.
         var exchange: TimeAmount
-        /// Bytes of a request's body.
+        /// The maximum request body size in bytes.
         var bodySize: Int
     }
 
-    /// An event that tells a silent connection to close, since another client wants to connect.
+    /// Tells an idle connection to close to make room for a new client.
     struct GivesWay: Sendable {}
-    /// An event that tells a connection that the server ends, and with it all answers that would go on without an end.
+    /// Tells a connection that the server is shutting down, which ends streaming responses.
     struct ServerEnds: Sendable {}
 
     private enum Phase {
-        /// A request is awaited or arrives. Can become answering or over.
+        /// Waiting for or reading a request.
+        ///
+        /// Next: responding or closed.
         case reading
-        /// An answer is made or taken. Can become following, reading or over.
+        /// Producing or sending a response.
+        ///
+        /// Next: streaming, reading or closed.
         case answering
-        /// An answer without an end goes on each time that there is more to tell. Can become reading or over.
+        /// Sending an open-ended response as data becomes available.
+        ///
+        /// Next: reading or closed.
         case following
-        /// Nothing more is answered, and whatever still comes is thrown away. Final.
+        /// The final state, in which input is discarded.
         case over
     }
 
     private let limits: Limits
-    /// Makes the answer to a request, on the event loop that it is given.
+    /// Produces the response to a request on the given event loop.
     private let answer: (ControlRequest, any EventLoop) -> EventLoopFuture<ControlResponse>
-    /// Is called each time that the client has taken an answer.
+    /// Called after each response has been written.
     private let taken: () -> Void
     private var phase = Phase.reading
-    /// What has arrived of a request; nil between two.
+    /// The partially received request, or nil between requests.
     private var request: ControlRequest?
-    /// How the connection ends after the answer to the current request; nil when it stays open.
+    /// How to close the connection after the current response, or nil to keep it alive.
     private var ending: CloseMode?
     private var deadline: Scheduled<Void>?
-    /// Whether the server ends, so that answers without an end must stop.
+    /// Whether the server is shutting down, so streaming responses must end.
     private var isServerEnding = false
 
     init(
@@ -60,7 +66,9 @@ final class ConnectionHandler: ChannelInboundHandler {
         self.taken = taken
     }
 
-    /// Serves a connection; to be called on its event loop before it is active.
+    /// Configures the channel's pipeline.
+    ///
+    /// Call this on its event loop before it becomes active.
     func serve(_ channel: any Channel) throws {
         var decoder = NIOHTTPDecoderLimitConfiguration()
         decoder.maxHeaderFieldSize = ControlLimits.headerSize
@@ -68,7 +76,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         decoder.maxHeaderFieldCount = ControlLimits.headerFields
         let pipeline = channel.pipeline.syncOperations
         try pipeline.configureHTTPServerPipeline(
-            // The library would answer each error of the decoder, also after the last answer.
+            // SwiftNIO would respond to every decoder error, even after the final response.
             withErrorHandling: false,
             withEncoderConfiguration: .init(),
             withDecoderLimitConfiguration: decoder
@@ -110,7 +118,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     private func begin(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
         ending = head.isKeepAlive ? nil : .output
-        // The library would keep all that follows a request for another protocol, so the connection ends after the answer.
+        // SwiftNIO would buffer all input after an upgrade request, so close after the response.
         if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { ending = .all }
         if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.bodySize {
             refuse(context)
@@ -125,14 +133,14 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
     }
 
-    /// Answers a request that is too large; the rest of it is not waited for.
+    /// Responds with 413 without waiting for the rest of the request.
     private func refuse(_ context: ChannelHandlerContext) {
         request = nil
         phase = .answering
         ending = .output
         var response = ControlResponse.error(
             .payloadTooLarge,
-            "the body may have \(limits.bodySize) bytes at most"
+            "the request body exceeds \(limits.bodySize) bytes"
         )
         response.headers.add(name: "Connection", value: "close")
         write(response, withBody: true, context)
@@ -145,7 +153,7 @@ final class ConnectionHandler: ChannelInboundHandler {
             return
         }
         if event as? ChannelEvent == .inputClosed || event is GivesWay {
-            // The client sends no further request, or is not to send one, but may still wait for an answer.
+            // No more requests will be read, but the client may still be waiting for a response.
             if phase == .answering { ending = ending ?? .output } else { context.close(promise: nil) }
         }
         context.fireUserInboundEventTriggered(event)
@@ -165,7 +173,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         end(.output, context)
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     private func write(_ response: ControlResponse, withBody: Bool, _ context: ChannelHandlerContext) {
         allow(limits.exchange, context)
@@ -180,7 +188,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
     }
 
-    /// Writes the next part of an answer without an end whenever the client has taken the one before, until there is none.
+    /// Writes the chunks of a streaming response, each after the previous write has completed.
     private func follow(_ next: @escaping @Sendable () async -> ByteBuffer?, _ context: ChannelHandlerContext) {
         deadline?.cancel()
         context.eventLoop.makeFutureWithTask { await next() }.assumeIsolated().whenSuccess { bytes in
@@ -194,9 +202,9 @@ final class ConnectionHandler: ChannelInboundHandler {
         }
     }
 
-    /// The client has taken an answer: lets its next request in, or ends the connection.
+    /// Finishes a response, then waits for the next request or closes the connection.
     private func complete(_ context: ChannelHandlerContext) {
-        // The next request may come while the end is written.
+        // The next request may arrive while `.end` is being written.
         let ending = ending
         phase = ending == nil ? .reading : .over
         taken()
@@ -205,10 +213,10 @@ final class ConnectionHandler: ChannelInboundHandler {
         if let ending { end(ending, context) }
     }
 
-    /// Ends the connection after its last answer.
+    /// Closes the connection after its last response.
     ///
-    /// Closed at once, a connection on which the client still sends would be reset, and the answer lost. So with `output` the
-    /// client has some time to read it and to close.
+    /// A full close while the client is still sending would cause a reset and lose the response. With `.output`, the
+    /// client gets time to read it and close.
     private func end(_ mode: CloseMode, _ context: ChannelHandlerContext) {
         phase = .over
         request = nil
@@ -216,7 +224,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         context.close(mode: mode, promise: nil)
     }
 
-    /// Closes the connection unless something happens in time.
+    /// Restarts the timer that closes the connection.
     private func allow(_ time: TimeAmount, _ context: ChannelHandlerContext) {
         deadline?.cancel()
         let channel = context.channel

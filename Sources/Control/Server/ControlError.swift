@@ -1,27 +1,26 @@
 package import ApusConfiguration
 import Glibc
 
-/// Why an endpoint of this target cannot serve; it ends the node.
+/// A failure of the admin, health or metrics server, which is fatal to the node.
 package struct ControlError: Error, Equatable, CustomStringConvertible {
-    /// Which endpoint: `admin`, `health` or `metrics`.
+    /// The server's name: `admin`, `health` or `metrics`.
     package var endpoint: String
     package var address: Endpoint
     package var reason: Reason
 
     package enum Reason: Sendable, Equatable {
-        /// The kernel refused the address, with an `errno`.
         case cannotBind(errno: Int32)
-        /// Another process answers on the Unix socket.
+        /// Another process is listening on the Unix socket.
         case socketInUse
-        /// The Unix socket's path is taken by something that is no socket.
+        /// The Unix socket's path exists and is not a socket.
         case notASocket
-        /// The server ended before it was asked to.
+        /// The server stopped unexpectedly.
         case ended(String)
-        /// It was stopped before it listened.
+        /// The server was stopped before it started listening.
         case stopped
     }
 
-    /// One line for an operator, such as `admin: cannot listen on 127.0.0.1:9901: Address already in use`.
+    /// A one-line message, such as `admin: cannot listen on 127.0.0.1:9901: Address already in use`.
     package var description: String {
         let what = "\(endpoint): cannot listen on \(address.text)"
         switch reason {

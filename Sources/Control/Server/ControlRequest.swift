@@ -1,22 +1,24 @@
 import NIOHTTP1
 
-/// A request to an endpoint of this target.
+/// A request to the admin, health or metrics server.
 struct ControlRequest: Sendable {
     var method: HTTPMethod
     /// The path as the client wrote it, percent-encoded and without a query.
     var path: String
-    /// What follows the `?` behind it, percent-encoded; empty without one.
+    /// The percent-encoded query string, or empty if there is none.
     var query: String
     var headers: HTTPHeaders
     var body: [UInt8] = []
-    /// Why the client may send no commands here; nil when it may.
+    /// The reason the caller may not send commands, or nil if it may.
     var commandsRefused: String?
-    /// Whether the client may be told addresses and paths of people.
+    /// Whether the caller may see client addresses and request paths.
     var showsPeople = true
-    /// The address that it came from; nil for a Unix socket.
+    /// The peer's IP address, or nil on a Unix socket.
     var peer: String?
 
-    /// Begins with a request's head; the body is added as it arrives.
+    /// Creates a request from its head.
+    ///
+    /// The body is appended as it arrives.
     init(_ head: HTTPRequestHead) {
         method = head.method
         path = Self.path(of: head.uri)
@@ -24,7 +26,7 @@ struct ControlRequest: Sendable {
         headers = head.headers
     }
 
-    /// The path of a request's target, which may name scheme and host before it (RFC 9112 section 3.2.2).
+    /// Extracts the path from an origin-form or absolute-form target (RFC 9112 section 3.2.2).
     private static func path(of target: String) -> String {
         guard !target.hasPrefix("/"), let scheme = target.firstRange(of: "://") else {
             return String(target.prefix { $0 != "?" })

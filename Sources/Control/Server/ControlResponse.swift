@@ -1,20 +1,21 @@
 import NIOCore
 import NIOHTTP1
 
-/// An answer of an endpoint, made in one of the forms that they share.
+/// A response from the admin, health or metrics server.
 struct ControlResponse: Sendable {
     var status: HTTPResponseStatus
     var headers: HTTPHeaders
     var body: ByteBuffer
-    /// Gives the next part of an answer without an end as soon as there is one, and nil when it is over; nil for all other
-    /// answers.
+    /// For a streaming response, waits for the next chunk and returns nil at the end.
+    ///
+    /// Nil for other responses.
     var next: (@Sendable () async -> ByteBuffer?)?
 
     private init(_ status: HTTPResponseStatus, type: String, body: ByteBuffer) {
         self.status = status
         self.headers = [
             "Content-Type": type,
-            // Answers tell the state at this moment, so nobody may keep them.
+            // Responses describe live state and must not be cached.
             "Cache-Control": "no-store",
             "Content-Length": "\(body.readableBytes)",
         ]
@@ -25,12 +26,12 @@ struct ControlResponse: Sendable {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: try JSONDocument.encode(value)))
     }
 
-    /// Answers with text of some media type.
+    /// Creates a text response with the given media type.
     static func text(_ text: String, type: String) -> ControlResponse {
         ControlResponse(.ok, type: type, body: ByteBuffer(string: text))
     }
 
-    /// Answers with JSON that a node gave.
+    /// Wraps a JSON response received from a node.
     static func passed(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
         ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: json))
     }
@@ -41,18 +42,18 @@ struct ControlResponse: Sendable {
         return response
     }
 
-    /// Answers with a document of JSON now and another one each second (HTML, "Server-sent events").
+    /// Creates a server-sent event stream with one JSON document now and another every second.
     ///
-    /// `next` gives the documents after the first one, and nil to end.
+    /// `next` returns each later document, or nil to end the stream.
     static func events(
         _ first: ControlResponse,
         next: @escaping @Sendable () async -> ByteBuffer?
     ) -> ControlResponse {
-        // Browsers connect again one second after a connection broke.
+        // Tells browsers to reconnect after one second.
         var body = ByteBuffer(string: "retry: 1000\n")
         body.writeImmutableBuffer(event(first.body))
         var response = ControlResponse(.ok, type: "text/event-stream", body: body)
-        // Its length is not known.
+        // A stream has no known length.
         response.headers.remove(name: "Content-Length")
         response.next = {
             try? await Task.sleep(for: eventInterval)
@@ -63,7 +64,9 @@ struct ControlResponse: Sendable {
 
     private static let eventInterval = Duration.seconds(1)
 
-    /// One event; the document is one line and ends with a line feed.
+    /// Formats one event.
+    ///
+    /// The document must be a single line ending in a line feed.
     private static func event(_ document: ByteBuffer) -> ByteBuffer {
         var event = ByteBuffer(string: "data: ")
         event.writeImmutableBuffer(document)
@@ -71,14 +74,14 @@ struct ControlResponse: Sendable {
         return event
     }
 
-    /// Answers `{"error": {"message": ...}}`.
+    /// Creates a response with the body `{"error": {"message": ...}}`.
     static func error(_ status: HTTPResponseStatus, _ message: String) -> ControlResponse {
         // The document holds two strings only, and encoding those cannot fail.
         let bytes = (try? JSONDocument.encode(ErrorDocument(error: .init(message: message)))) ?? []
         return ControlResponse(status, type: jsonType, body: ByteBuffer(bytes: bytes))
     }
 
-    /// Answers 422 with `{"error": {"message": ..., "reasons": [...]}}`.
+    /// Creates a 422 response with the body `{"error": {"message": ..., "reasons": [...]}}`.
     static func refusal(_ message: String, _ reasons: [String]) throws -> ControlResponse {
         try json(ErrorDocument(error: .init(message: message, reasons: reasons)), status: .unprocessableEntity)
     }
@@ -86,7 +89,7 @@ struct ControlResponse: Sendable {
     private static let jsonType = "application/json; charset=utf-8"
 }
 
-/// The body of an answer that tells an error.
+/// The body of an error response.
 struct ErrorDocument: Codable, Equatable {
     var error: Message
 
@@ -94,7 +97,7 @@ struct ErrorDocument: Codable, Equatable {
 
     struct Message: Codable, Equatable {
         var message: String
-        /// Every reason in a line; nil where the message says it all.
+        /// The individual errors, one line each, or nil if the message is sufficient.
         var reasons: [String]?
 
         private enum CodingKeys: String, CodingKey { case message, reasons }

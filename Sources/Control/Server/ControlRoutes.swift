@@ -1,7 +1,9 @@
 import NIOHTTP1
 
 enum ControlRoutes {
-    /// `/livez`, `/readyz` and its alias `/health`; the latter two for the whole host where its instances share the socket.
+    /// The routes `/livez`, `/readyz` and its alias `/health`.
+    ///
+    /// On a shared socket, readiness covers the whole host.
     static func health(_ sources: ControlSources, isShared: Bool) -> [RouteTable.Entry] {
         guard isShared else { return probes(sources) }
         return probes(sources) {

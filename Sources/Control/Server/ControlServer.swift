@@ -7,13 +7,15 @@ import ServiceLifecycle
 import Synchronization
 import Systemd
 
-/// One HTTP server with its routes, on an address: what all servers here have in common.
+/// The HTTP server underlying the admin, health and metrics endpoints, listening on one address.
 final class ControlServer: Sendable {
     /// Listening sockets that were passed to the process.
     struct Inherited: Sendable {
-        /// Descriptors that stay open for siblings.
+        /// The descriptors, which stay open for the host's other instances.
         var descriptors: [CInt] = []
-        /// Returns when this node may accept from them; until then other instances of the host do.
+        /// Returns when this node may start accepting.
+        ///
+        /// Until then, the host's other instances accept.
         var mayServe: @Sendable () async throws -> Void = {}
     }
 
@@ -24,11 +26,11 @@ final class ControlServer: Sendable {
 
     private let name: String
     private let endpoint: Endpoint
-    /// Listening sockets that were passed to the process; they win over the address.
+    /// Inherited sockets, which take precedence over the address.
     private let inherited: Inherited
     private let connections: OpenConnections
     private let logger: Logger
-    /// For what an operator should know.
+    /// A logger with the unmodified level, for warnings aimed at operators.
     private let operators: Logger
     private let bound = FutureValue<Endpoint>()
     private let state = Mutex(State())
@@ -56,7 +58,7 @@ final class ControlServer: Sendable {
         ) { await table.respond(to: $0) }
     }
 
-    /// A server that answers by a function.
+    /// Creates a server with a single request handler.
     init(
         name: String,
         endpoint: Endpoint,
@@ -107,7 +109,7 @@ final class ControlServer: Sendable {
         await group?.triggerGracefulShutdown()
     }
 
-    /// Serves in a service group of its own, which ``stop()`` can shut down.
+    /// Runs in a separate service group, so that ``stop()`` can shut it down.
     private func serve() async throws {
         let services = ServiceGroup(
             configuration: .init(services: [.init(service: Serving(server: self))], logger: logger)
@@ -126,7 +128,7 @@ final class ControlServer: Sendable {
         } catch UnixSocketFile.PrepareError.inUse {
             throw error(.socketInUse)
         } catch {
-            // A stop that came between the two steps above ends the group before it ran.
+            // A stop between the two steps above shuts the group down before it runs.
             guard !state.withLock({ $0.isStopped }) else { return }
             if Task.isCancelled { throw CancellationError() }
             throw self.error(.ended("\(error)"))
@@ -153,7 +155,7 @@ final class ControlServer: Sendable {
         defer { own?.close() }
         if own?.isAhead == true {
             let metadata: Logger.Metadata = ["endpoint": "\(name)", "address": "\(endpoint.text)"]
-            operators.warning("the host does not have this address; clients come once it has", metadata: metadata)
+            operators.warning("the host does not have this address yet; listening anyway", metadata: metadata)
         }
         let sockets = own.map { [$0.descriptor] } ?? inherited.descriptors
         let address = sockets.first.flatMap { SocketAddressBytes(boundTo: $0) }
@@ -168,13 +170,13 @@ final class ControlServer: Sendable {
         try? await gracefulShutdown()
     }
 
-    /// Accepts from a duplicate of a socket, which stays open itself.
+    /// Accepts on a duplicate of the descriptor, leaving the original open.
     private func accept(from socket: CInt) throws -> SharedAcceptor {
         let duplicate = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
         var hooks = SharedAcceptor.Hooks { [connections] in connections.add($0) }
         hooks.hasRoom = { [connections] in connections.hasRoom }
-        hooks.broken = { [logger] code in logger.error("a listening socket broke", metadata: ["errno": "\(code)"]) }
+        hooks.broken = { [logger] code in logger.error("listening socket failed", metadata: ["errno": "\(code)"]) }
         do {
             return try SharedAcceptor.start(duplicate, isShared: !inherited.descriptors.isEmpty, hooks: hooks)
         } catch {

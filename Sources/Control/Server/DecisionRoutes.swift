@@ -1,6 +1,6 @@
 import NIOHTTP1
 
-/// The routes that list decisions and take them back.
+/// The routes that list and remove overrides.
 enum DecisionRoutes {
     private static let sample = #"{"pool": "web", "backend": "10.0.1.10:8000"}"#
 
@@ -22,14 +22,14 @@ enum DecisionRoutes {
     private static func target(_ bytes: [UInt8]) throws(CommandBody.Problem) -> (pool: String, backend: String) {
         let object = try CommandBody.read(bytes, keys: ["pool", "backend"], sample: sample)
         guard case .text(let pool)? = object["pool"], case .text(let backend)? = object["backend"] else {
-            throw CommandBody.Problem(message: "must have a pool and a backend, as \(sample) has")
+            throw CommandBody.Problem(message: "pool and backend are required, as in \(sample)")
         }
         return (pool, backend)
     }
 
-    /// The body that ``target(_:)`` reads.
+    /// Encodes the request body that ``target(_:)`` parses.
     static func bytes(pool: String, backend: String) -> String {
-        // An object of texts can always be encoded.
+        // Encoding a dictionary of strings cannot fail.
         String(decoding: (try? JSONDocument.encode(["pool": pool, "backend": backend])) ?? [], as: UTF8.self)
     }
 }

@@ -3,23 +3,23 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// The health endpoint: `/livez`, `/readyz` and `/health`, for the layer 4 front.
+/// Serves `/livez`, `/readyz` and `/health` to the layer 4 load balancer.
 ///
-/// It runs for as long as ``AdminServer`` does: it must answer 503 while the node drains.
+/// It runs as long as ``AdminServer``, because it must respond with 503 while the node drains.
 package final class HealthServer: Service {
     private let server: ControlServer
 
-    /// Describes a server; nothing is opened before ``run()``.
+    /// Creates a server, which does not listen until ``run()``.
     ///
     /// - Parameters:
-    ///   - endpoint: Where it listens; with inherited sockets only a name for messages.
-    ///   - inherited: Descriptors of listening sockets that were passed to all instances of this host; they win over the
-    ///     endpoint and stay open, and answers there are about the whole host.
-    ///   - isInformed: Returns when this node knows how the other instances are; until then it leaves inherited sockets to
-    ///     them.
-    ///   - sources: Give its reports.
-    ///   - group: Where it runs.
-    ///   - logger: For what operators can act on.
+    ///   - endpoint: The listen address. With inherited sockets it is only used in messages.
+    ///   - inherited: Listening sockets shared by all instances of the host. They take precedence over `endpoint`, stay
+    ///     open, and report the readiness of the whole host.
+    ///   - waitForSiblings: Returns once the state of the other instances is known. Until then, this node does not
+    ///     accept on inherited sockets.
+    ///   - sources: The handlers for reports.
+    ///   - group: The event loop group to run on.
+    ///   - logger: Receives actionable errors.
     package init(
         endpoint: Endpoint,
         inherited: [CInt] = [],
@@ -40,9 +40,9 @@ package final class HealthServer: Service {
         )
     }
 
-    /// The address it listens on, with the port that the kernel chose; waits until it listens.
+    /// The bound address, available once the server is listening.
     ///
-    /// Throws ``ControlError`` when it could not listen. Whoever waits must see to it that ``run()`` is called.
+    /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws { try await server.boundAddress }
     }
@@ -52,7 +52,9 @@ package final class HealthServer: Service {
         try await server.run()
     }
 
-    /// Ends ``run()`` after the answers in progress; safe to call at any time and more than once.
+    /// Stops the server after in-flight responses complete.
+    ///
+    /// Safe to call at any time and more than once.
     package func stop() async {
         await server.stop()
     }

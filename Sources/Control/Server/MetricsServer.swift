@@ -3,13 +3,13 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// An address that answers `/metrics` alone, so that Prometheus may reach it and nobody can change anything there.
+/// Serves only `/metrics`, so Prometheus needs no access to the admin API.
 ///
-/// It runs for as long as ``AdminServer`` does.
+/// It runs as long as ``AdminServer``.
 package final class MetricsServer: Service {
     private let server: ControlServer
 
-    /// Describes a server; nothing is opened before ``run()``.
+    /// Creates a server, which does not listen until ``run()``.
     package init(endpoint: Endpoint, sources: ControlSources, group: any EventLoopGroup, logger: Logger) {
         server = ControlServer(
             name: "metrics",
@@ -20,9 +20,9 @@ package final class MetricsServer: Service {
         )
     }
 
-    /// The address it listens on, with the port that the kernel chose; waits until it listens.
+    /// The bound address, available once the server is listening.
     ///
-    /// Throws ``ControlError`` when it could not listen. Whoever waits must see to it that ``run()`` is called.
+    /// Throws ``ControlError`` if it cannot listen. The caller must ensure that ``run()`` is called.
     package var boundAddress: Endpoint {
         get async throws { try await server.boundAddress }
     }
@@ -32,7 +32,9 @@ package final class MetricsServer: Service {
         try await server.run()
     }
 
-    /// Ends ``run()`` after the answers in progress; safe to call at any time and more than once.
+    /// Stops the server after in-flight responses complete.
+    ///
+    /// Safe to call at any time and more than once.
     package func stop() async {
         await server.stop()
     }

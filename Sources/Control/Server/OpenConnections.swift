@@ -2,20 +2,19 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// The open connections of a server, which it ends together.
+/// Tracks a server's open connections to enforce its limit and shut them down together.
 final class OpenConnections: Sendable {
     private struct State {
-        /// Connections that were accepted and are not closed.
+        /// The number of accepted connections that are still open.
         var count = 0
-        /// Those of them that are set up.
+        /// The connections whose channel is initialized.
         var channels: [ObjectIdentifier: any Channel] = [:]
-        /// Those of them whose clients send nothing.
         var silent = SilentConnections<ObjectIdentifier>()
-        /// Those that were told to close to make room, and are not closed yet.
+        /// Evicted connections that have not closed yet.
         var leaving: Set<ObjectIdentifier> = []
-        /// Answers that are being made; one may outlive its connection.
+        /// The number of responses being produced, which may outlive their connections.
         var answers = 0
-        /// Set once the server ends; fulfilled when the last connection and answer are over.
+        /// Set at shutdown, and fulfilled when no connection or pending response remains.
         var end: EventLoopPromise<Void>?
     }
 
@@ -37,7 +36,7 @@ final class OpenConnections: Sendable {
         self.respond = respond
     }
 
-    /// Whether one more may be accepted; when there are as many as there may be, a silent one is closed for it.
+    /// Whether another connection can be accepted, if necessary by evicting an idle one.
     var hasRoom: Bool { state.withLock { $0.count - $0.leaving.count < max || !$0.silent.isEmpty } }
 
     /// Serves a connection; its descriptor belongs to the event loop from then on.
@@ -72,9 +71,9 @@ final class OpenConnections: Sendable {
             }
     }
 
-    /// Lets every connection end after the answer in progress, and returns when all have.
+    /// Closes each connection after its in-flight response, and waits for all to close.
     ///
-    /// To be called once, when no more are added. When the task is cancelled, they are closed at once.
+    /// Call this once, after accepting has stopped. Cancelling the task closes the connections immediately.
     func end() async {
         let end = group.next().makePromise(of: Void.self)
         let channels = state.withLock { state in
@@ -82,7 +81,7 @@ final class OpenConnections: Sendable {
             return Array(state.channels.values)
         }
         for channel in channels { quiesce(channel) }
-        // Without any connection, the end is reached at once.
+        // Completes the promise immediately if there are no connections.
         update { _ in }
         await withTaskCancellationHandler {
             try? await end.futureResult.get()
@@ -115,7 +114,7 @@ final class OpenConnections: Sendable {
         }
     }
 
-    /// A client has taken an answer; until its next request its connection may be closed to make room.
+    /// Makes a connection evictable after a response, until its next request.
     private func fellSilent(_ id: ObjectIdentifier) {
         state.withLock { state in
             guard state.channels[id] != nil, !state.leaving.contains(id) else { return }
@@ -123,7 +122,7 @@ final class OpenConnections: Sendable {
         }
     }
 
-    /// Has the library's handlers close a connection, at once or after the answer in progress.
+    /// Asks SwiftNIO's handlers to close a connection after any in-flight response.
     private func quiesce(_ channel: any Channel) {
         channel.pipeline.fireUserInboundEventTriggered(ConnectionHandler.ServerEnds())
         channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())

@@ -2,10 +2,10 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// A socket that listens on an address of this node's own.
+/// A listening socket that a control server binds itself instead of inheriting it.
 struct OwnSocket {
     let descriptor: CInt
-    /// Whether the host does not have the address yet, such as the floating one of keepalived.
+    /// Whether the address is not yet assigned to the host, as with a keepalived floating IP.
     private(set) var isAhead = false
     /// The file of a Unix socket.
     private let path: String?
@@ -25,7 +25,7 @@ struct OwnSocket {
         descriptor = socket(CInt(address.protocol.rawValue), CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         setOption(SOL_SOCKET, SO_REUSEADDR, 1)
-        // An IPv6 wildcard takes IPv4 too, whatever the system's default is.
+        // Make an IPv6 wildcard dual-stack regardless of the system default.
         if case .v6 = address { setOption(CInt(IPPROTO_IPV6), IPV6_V6ONLY, 0) }
         var isBound = bind(to: address)
         if !isBound, errno == EADDRNOTAVAIL {
@@ -40,7 +40,7 @@ struct OwnSocket {
         }
     }
 
-    /// Listens no more, and removes the file of a Unix socket.
+    /// Closes the socket and removes its file if it is a Unix socket.
     func close() {
         Glibc.close(descriptor)
         if let path { unlink(path) }

@@ -1,17 +1,21 @@
 import Logging
 import NIOHTTP1
 
-/// What an endpoint answers to which method and path.
+/// Maps the methods and paths of a control server to handlers.
 struct RouteTable: Sendable {
-    /// A function that answers one method of one path.
+    /// A route: the handler of one method and path.
     struct Entry: Sendable {
         var method: HTTPMethod
         var path: Path
         var use: Use
-        /// Throws ``Refusal`` for what cannot be done; any other error is answered 500.
+        /// Handles a request.
+        ///
+        /// Throws ``Rejection`` for expected errors, and any other error results in a 500.
         var answer: @Sendable (ControlRequest) async throws -> ControlResponse
 
-        /// Whether it answers a method, where HEAD counts as GET; probes are asked by `OPTIONS` too, as HAProxy does by default.
+        /// Whether the route accepts a method, with HEAD passed as GET.
+        ///
+        /// Probes also accept `OPTIONS`, HAProxy's default.
         func answers(_ method: HTTPMethod) -> Bool { self.method == method || use == .probe && method == .OPTIONS }
 
         var methodNames: [String] {
@@ -19,35 +23,37 @@ struct RouteTable: Sendable {
         }
     }
 
-    /// What a route is for, by which ``AdminAdmission`` decides who may use it.
+    /// The category by which ``AdminAdmission`` authorizes a route.
     enum Use: Sendable {
-        /// A file of the page, which is the same at every node and tells nothing of it.
+        /// A static dashboard file, which reveals nothing about the node.
         case page
-        /// Says whether the node works, and whether it is ready.
+        /// A liveness or readiness probe.
         case probe
-        /// Tells more about the node or the cluster.
+        /// A read-only report on the node or the cluster.
         case report
-        /// Tells addresses and paths of people, so it needs a Unix socket or a token.
+        /// Exposes client addresses and request paths, so it requires a Unix socket or a token.
         case personal
-        /// Changes something, or makes other members work.
+        /// Changes state or causes work on other members.
         case command
-        /// Shows or changes the shared configuration: by a Unix socket, or with a token for rollouts alone.
+        /// Reads or changes the shared configuration.
+        ///
+        /// Requires a Unix socket or a rollout token.
         case rollout
-        /// A command that needs no token on TCP where the node has none, as in releases that knew no tokens; new commands must
-        /// not be of this kind.
+        /// A command that predates tokens, and so is allowed over TCP if no token is configured.
+        ///
+        /// Do not use this for new commands.
         case openCommand
     }
 
     enum Path: Sendable, Equatable {
-        /// This path only.
         case exactly(String)
-        /// The paths of all backends, which ``BackendPath`` reads.
+        /// Any ``BackendPath``.
         case backend
-        /// The paths of all members, which ``MemberPath`` reads.
+        /// Any ``MemberPath``.
         case member
-        /// The paths by which certificates are renewed, which ``RenewalPath`` reads.
+        /// Any ``RenewalPath``.
         case renewal
-        /// The paths of all pools' lists of backends, which ``ListPath`` reads.
+        /// Any ``ListPath``.
         case list
 
         func matches(_ path: String) -> Bool {
@@ -61,11 +67,11 @@ struct RouteTable: Sendable {
         }
     }
 
-    /// A request that is answered with an error.
+    /// An error that becomes an HTTP error response.
     struct Refusal: Error {
         var status: HTTPResponseStatus
         var message: String
-        /// Header fields of the answer that say what would be accepted.
+        /// Extra response headers, such as `Allow` or `WWW-Authenticate`.
         var headers: HTTPHeaders
 
         init(_ status: HTTPResponseStatus, _ message: String, headers: HTTPHeaders = [:]) {
@@ -78,11 +84,11 @@ struct RouteTable: Sendable {
     }
 
     let routes: [Entry]
-    /// Who may use them; nil for everybody.
+    /// The access policy, or nil to allow everyone.
     var admission: AdminAdmission?
     let logger: Logger
 
-    /// Answers a request; what cannot be answered gets an error as JSON.
+    /// Routes a request, and converts errors to JSON error responses.
     func respond(to request: ControlRequest) async -> ControlResponse {
         do {
             let route = try route(for: request)
@@ -96,13 +102,13 @@ struct RouteTable: Sendable {
             response.headers.add(contentsOf: refusal.headers)
             return response
         } catch {
-            logger.error("an endpoint failed", metadata: ["path": "\(request.path)", "error": "\(error)"])
+            logger.error("admin request handler failed", metadata: ["path": "\(request.path)", "error": "\(error)"])
             return .error(.internalServerError, "internal error")
         }
     }
 
     private func route(for request: ControlRequest) throws(Refusal) -> Entry {
-        // HEAD is answered as GET; its body is left out when the answer is written.
+        // HEAD is handled as GET, and the body is dropped when the response is written.
         let method = request.method == .HEAD ? .GET : request.method
         // GET also finds paths with superfluous slashes, such as `/livez/`.
         let path = method == .GET ? "/" + request.path.split(separator: "/").joined(separator: "/") : request.path
@@ -110,6 +116,6 @@ struct RouteTable: Sendable {
         let methods = routes.filter { $0.path.matches(request.path) }.map(\.methodNames)
         guard !methods.isEmpty else { throw .noSuchPath(request.path) }
         let allow = methods.flatMap { $0 }.joined(separator: ", ")
-        throw Refusal(.methodNotAllowed, "\(request.path) answers \(allow) only", headers: ["Allow": allow])
+        throw Refusal(.methodNotAllowed, "\(request.path) allows only \(allow)", headers: ["Allow": allow])
     }
 }

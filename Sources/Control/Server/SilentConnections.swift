@@ -1,11 +1,11 @@
 import NIOCore
 
-/// Connections whose clients send nothing, in the order in which they are closed to make room for new ones.
+/// Idle connections in eviction order.
 ///
-/// First come those that have never sent a request, since whoever means to does so at once; then those that had an answer. Of
-/// each kind the one that has been silent for longest comes first.
+/// Connections that never sent a request go first, because real clients send one immediately. Within each group, the
+/// one idle longest goes first.
 struct SilentConnections<ID: Hashable> {
-    /// A time of silence on a connection; it is over when the connection has another number, or none.
+    /// A queue entry, which is stale once its connection has a different generation or none.
     private struct Silence {
         var id: ID
         var number: Int
@@ -16,10 +16,9 @@ struct SilentConnections<ID: Hashable> {
     private var others = CircularBuffer<Silence>()
     private var last = 0
 
-    /// Whether no connection is silent.
     var isEmpty: Bool { numbers.isEmpty }
 
-    /// A connection is silent from now on.
+    /// Marks a connection as idle.
     mutating func insert(_ id: ID, hasAsked: Bool) {
         last += 1
         numbers[id] = last
@@ -31,10 +30,10 @@ struct SilentConnections<ID: Hashable> {
         }
     }
 
-    /// A connection has asked, or is closed.
+    /// Removes a connection that has sent a request or closed.
     mutating func remove(_ id: ID) { numbers[id] = nil }
 
-    /// Takes out the connection that is to be closed first.
+    /// Removes and returns the next connection to evict.
     mutating func removeFirst() -> ID? {
         guard let id = Self.removeFirst(of: &newcomers, numbers) ?? Self.removeFirst(of: &others, numbers) else {
             return nil
@@ -50,7 +49,7 @@ struct SilentConnections<ID: Hashable> {
         return nil
     }
 
-    /// Adds a time of silence to a queue, in which those that are over stay until they are more than half of it.
+    /// Appends an entry, and purges stale entries once they make up more than half of the queue.
     private static func append(_ silence: Silence, to line: inout CircularBuffer<Silence>, _ numbers: [ID: Int]) {
         line.append(silence)
         guard line.count > 2 * numbers.count + 64 else { return }

@@ -2,19 +2,19 @@ import Base
 import FoundationEssentials
 import Glibc
 
-/// The file of a Unix domain socket, before something listens on it; the channel removes it at the end.
+/// Prepares the path of a Unix domain socket for binding.
 enum UnixSocketFile {
     enum PrepareError: Error {
         case notASocket
         case inUse
     }
 
-    /// Makes room for a socket: removes one that nobody listens on, and refuses anything else that is there.
+    /// Removes a stale socket file, and throws if the path is otherwise occupied.
     ///
-    /// A node that was killed leaves its socket behind, and bind(2) would refuse the path for ever; a socket that a living
-    /// process listens on must not be taken from it, though.
+    /// A killed node leaves its socket file behind, which makes bind(2) fail. A socket on which a process still listens
+    /// must not be removed.
     static func prepare(path: String) throws(PrepareError) {
-        // Not by stat(2): which module owns its struct depends on what else the compiler has loaded.
+        // Avoids stat(2), because the module that owns its struct depends on which modules the compiler has loaded.
         guard let type = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] else { return }
         guard type as? FileAttributeType == .typeSocket else { throw .notASocket }
         guard !hasListener(path: path) else { throw .inUse }
@@ -26,7 +26,7 @@ enum UnixSocketFile {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_NONBLOCK.rawValue), 0)
         guard descriptor >= 0 else { return false }
         defer { close(descriptor) }
-        // A full backlog (EAGAIN) or a lack of rights (EACCES) says that somebody is there; only a refusal says nobody is.
+        // Only ECONNREFUSED proves that there is no listener. EAGAIN (full backlog) and EACCES count as in use.
         return address.connect(descriptor) == 0 || errno != ECONNREFUSED
     }
 }

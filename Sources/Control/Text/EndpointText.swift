@@ -1,9 +1,9 @@
 import ApusConfiguration
 
 extension Endpoint {
-    /// Reads an address as ``text`` writes it; nil when it is of another form or the port is not 1 to 65535.
+    /// Parses an address in the format of ``text``, or returns nil if it is malformed or the port is not 1 to 65535.
     ///
-    /// For command line arguments; the configuration has its own reader, which says what is wrong and where.
+    /// Intended for command line arguments. The configuration has a separate parser with detailed errors.
     package init?(text: String) {
         if text.hasPrefix("unix:/") {
             self = .unix(String(text.dropFirst("unix:".count)))

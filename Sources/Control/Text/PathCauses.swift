@@ -1,11 +1,10 @@
-/// Where to look when members do not reach one another: a line for each member that is to blame, and for each other faulty path.
+/// Suggests causes of connectivity failures, with one line per member at fault and per remaining failed path.
 struct PathCauses {
     private let members: [String: PathsReport.Member]
-    /// The members that answered which others they reach.
+    /// The members that reported their connectivity.
     private let tellers: [String]
     private let faults: [PathsReport.Fault]
 
-    /// Looks for the causes of a report's faults.
     init(_ report: PathsReport) {
         members = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
         tellers = report.members.filter { $0.answer == .told }.map(\.name)
@@ -25,13 +24,13 @@ struct PathCauses {
     {
         var rest = faults.filter { $0[keyPath: passes] == false && !lost.contains($0.to) }
         var lines: [String] = []
-        // With two members nobody can tell which end is to blame.
+        // With only two members, either end could be at fault.
         let others = members.keys.filter { !lost.contains($0) }.sorted()
         for name in others where tellers.count(where: { $0 != name }) > 1 && isUnreached(name, passes) {
-            // The answers to the member's own packets do not reach it either, so its faults over UDP have the same cause.
+            // Replies to the member's UDP packets cannot reach it either, so its outbound failures have the same cause.
             rest.removeAll { $0.to == name || $0.from == name && transport == "UDP" }
             lines.append(
-                "nobody reaches \(name) over \(transport): is its port open for \(transport) at \(address(name)), and is that"
+                "no member reaches \(name) over \(transport): is its port open for \(transport) at \(address(name)), and is that"
                     + " its address (cluster.advertise)?"
             )
         }
@@ -40,22 +39,22 @@ struct PathCauses {
             guard others.count > 1, others.count == members.count - 1 - lost.count else { continue }
             rest.removeAll { $0.from == name }
             lines.append(
-                "\(name) reaches nobody over \(transport): does a firewall of its host keep that from getting out?"
+                "\(name) reaches no member over \(transport): does its host's firewall block outbound traffic?"
             )
         }
         for fault in rest.prefix(Self.waysMax) {
             lines.append(
-                "\(fault.from) does not reach \(fault.to) over \(transport): does a firewall keep it from"
+                "\(fault.from) does not reach \(fault.to) over \(transport): does a firewall block traffic to"
                     + " \(address(fault.to))?"
             )
         }
         return lines
     }
 
-    /// Faulty paths that get a line of their own, at most.
+    /// The maximum number of failed paths that are explained individually.
     private static let waysMax = 10
 
-    /// Whether none of the members that answered reaches this one.
+    /// Whether no responding member can reach this member.
     private func isUnreached(_ name: String, _ passes: KeyPath<PathsReport.Fault, Bool?>) -> Bool {
         let from = Set(faults.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
         let others = tellers.filter { $0 != name }
@@ -64,11 +63,11 @@ struct PathCauses {
 
     private func linesOfUnknown(without lost: Set<String>) -> [String] {
         let isUnknown = faults.contains { ($0.udp == nil || $0.tcp == nil) && !lost.contains($0.to) }
-        return isUnknown ? ["what is unknown could not be found out in time: check again once the rest is mended"] : []
+        return isUnknown ? ["paths marked unknown timed out: check again after fixing the others"] : []
     }
 
     private func textOfLost(_ name: String) -> String {
-        "nobody reaches \(name), which is dead: does it run, and is \(address(name)) its address? If it is gone for good:"
+        "no member reaches \(name), which is dead: is it running at \(address(name))? To remove it permanently:"
             + " apus members forget \(name)"
     }
 

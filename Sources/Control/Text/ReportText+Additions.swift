@@ -3,7 +3,7 @@ extension ReportText {
     package static func additions(_ additions: [AdditionReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("ADDRESS", .left), ("CHANGE", .left), ("WEIGHT", .right), ("ENDS IN", .left),
-            ("DECIDED ON", .left),
+            ("CREATED ON", .left),
         ])
         for addition in additions {
             table.add([

@@ -2,7 +2,7 @@ extension ReportText {
     /// The lines of `apus certificates`.
     package static func certificates(_ certificates: [CertificateReport]) -> [String] {
         var table = TextTable([
-            ("NAME", .left), ("EXPIRES IN", .left), ("NEXT ORDER IN", .left), ("ISSUER", .left), ("PROOF", .left),
+            ("NAME", .left), ("EXPIRES IN", .left), ("NEXT ORDER IN", .left), ("ISSUER", .left), ("CHALLENGE", .left),
             ("STATE", .left),
         ])
         for certificate in certificates {

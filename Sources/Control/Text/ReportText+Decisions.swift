@@ -1,8 +1,10 @@
 extension ReportText {
-    /// The lines of `apus decisions`; `now` is the time in seconds since 1970.
+    /// The lines of `apus overrides`.
+    ///
+    /// `now` is in Unix seconds.
     package static func decisions(_ decisions: [DecisionReport], now: Double) -> [String] {
         var table = TextTable([
-            ("POOL", .left), ("BACKEND", .left), ("DECISION", .left), ("DECIDED ON", .left), ("AGO", .left),
+            ("POOL", .left), ("BACKEND", .left), ("OVERRIDE", .left), ("CREATED ON", .left), ("AGO", .left),
             ("ENDS", .left),
         ])
         for decision in decisions {
@@ -18,8 +20,8 @@ extension ReportText {
 
     private static func end(of decision: DecisionReport) -> String {
         let time = decision.expiresSeconds.map { "in \(uptime(seconds: $0))" }
-        let address = decision.endsWithAddress ? "with its address" : nil
+        let address = decision.endsWithAddress ? "when its address leaves" : nil
         let ends = [time, address].compactMap(\.self)
-        return ends.isEmpty ? "when taken back" : ends.joined(separator: ", or ")
+        return ends.isEmpty ? "when removed" : ends.joined(separator: ", or ")
     }
 }

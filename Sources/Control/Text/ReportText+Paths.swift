@@ -1,8 +1,10 @@
 extension ReportText {
-    /// Faulty paths that are listed, at most; one firewall makes thousands of them in a large cluster.
+    /// The maximum number of failed paths to list.
+    ///
+    /// One firewall can cause thousands in a large cluster.
     private static let pathsMax = 40
 
-    /// The lines of `apus members --check`: a table of the faulty paths, and where to look.
+    /// The lines of `apus members --check`: a table of failed paths, followed by likely causes.
     package static func paths(_ report: PathsReport) -> [String] {
         let others = report.members.compactMap(explanation)
         guard !report.faults.isEmpty else {
@@ -10,7 +12,7 @@ extension ReportText {
             return [
                 others.isEmpty
                     ? "UDP and TCP pass both ways between all \(report.members.count) members"
-                    : "UDP and TCP pass on the \(report.passing) ways that members could tell of"
+                    : "UDP and TCP pass on the \(report.passing) paths that members reported"
             ] + others
         }
         var table = TextTable([("FROM", .left), ("TO", .left), ("UDP", .left), ("TCP", .left)])
@@ -24,12 +26,14 @@ extension ReportText {
 
     private static func word(_ passes: Bool?) -> String { passes.map { $0 ? "passes" : "blocked" } ?? "unknown" }
 
-    /// Why a member did not tell whom it reaches; nil when it did, or is dead.
+    /// Explains why a member did not report its connectivity.
+    ///
+    /// Returns nil if it did, or if it is dead.
     private static func explanation(of member: PathsReport.Member) -> String? {
         switch member.answer {
-        case .older: "\(member.name) runs an earlier release, which cannot tell whom it reaches"
+        case .older: "\(member.name) runs an earlier release, which does not support this check"
         case .silent where member.living:
-            "\(member.name) could not be asked whom it reaches: ask it there, by apus members --check"
+            "\(member.name) did not respond: run apus members --check on that node"
         case .silent, .told: nil
         }
     }

@@ -1,8 +1,9 @@
 import Statistics
 
 extension ReportText {
-    /// The lines of `apus pools` about where backends come from: containers, files and SRV records, and host names that are not as
-    /// they should be; none without any.
+    /// The `apus pools` table of backend sources: containers, files, SRV records and host names with problems.
+    ///
+    /// Empty if there are none.
     static func sources(_ pools: [PoolReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("BACKENDS FROM", .left), ("STATE", .left), ("ENTRIES", .right), ("AGE", .right),
@@ -25,10 +26,12 @@ extension ReportText {
         return isEmpty ? [] : [""] + table.lines
     }
 
-    /// The lines of `apus pools` about what is wrong with containers; none where nothing is.
+    /// The `apus pools` table of errors in dynamic sources such as containers.
+    ///
+    /// Empty if there are none.
     static func faults(_ faults: [OriginFault]) -> [String] {
         guard !faults.isEmpty else { return [] }
-        var table = TextTable([("FROM", .left), ("", .left), ("WHAT IS WRONG", .left)])
+        var table = TextTable([("FROM", .left), ("", .left), ("PROBLEM", .left)])
         for fault in faults { table.add([fault.origin, fault.level, fault.text]) }
         return [""] + table.lines
     }

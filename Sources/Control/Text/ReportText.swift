@@ -1,6 +1,6 @@
 package import Statistics
 
-/// Reports in words and columns, for terminals.
+/// Formats reports as text and tables for the terminal.
 package enum ReportText {
     /// The lines of `apus status`.
     package static func status(_ report: StatusReport) -> [String] {
@@ -25,9 +25,7 @@ package enum ReportText {
         return facts.lines + [""] + checks.lines
     }
 
-    /// The lines of `apus pools`.
-    ///
-    /// `found`: What is wrong with what others than the configuration file add.
+    /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
     package static func pools(_ pools: [PoolReport], faults found: [OriginFault] = []) -> [String] {
         let isAnyDown = pools.contains { $0.backends.contains { $0.down != nil } }
         var table = TextTable(
@@ -78,10 +76,10 @@ package enum ReportText {
         return table.lines
     }
 
-    /// A member's name, with a star for the node that was asked.
+    /// A member's name, with an asterisk for the queried node.
     package static func name(of member: MemberReport) -> String { member.isOwn ? "\(member.name) *" : member.name }
 
-    /// A member's state, with how it is reached where that is not as it should be.
+    /// A member's state, with a note if it is reachable only over TCP.
     package static func state(of member: MemberReport) -> String {
         member.tcpOnly ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
     }
@@ -91,13 +89,13 @@ package enum ReportText {
         member.draining ? "draining" : member.ready ? "yes" : "no"
     }
 
-    /// The weight in force, and in brackets the configured one where it differs.
+    /// The effective weight, followed by the configured weight in parentheses if they differ.
     package static func weight(of backend: BackendReport) -> String {
         backend.weight == backend.configuredWeight
             ? "\(backend.weight)" : "\(backend.weight) (\(backend.configuredWeight))"
     }
 
-    /// The time since a member's last report: tenths of a second, then as ``uptime(seconds:)``.
+    /// The time since a member's last report, in tenths of a second if below 10 s.
     package static func age(of member: MemberReport) -> String {
         guard let age = member.ageSeconds, age.isFinite else { return "-" }
         guard age < 10 else { return uptime(seconds: age) }
@@ -109,7 +107,7 @@ package enum ReportText {
         let seal = cluster.insecure ? "insecure" : "key \(cluster.keyID ?? "-")"
         let state =
             cluster.alone == true
-            ? "alone: no other member answers" : cluster.joined ? "joined" : "not joined"
+            ? "alone: no other member responds" : cluster.joined ? "joined" : "not joined"
         return "\(cluster.name), \(seal), \(state)"
     }
 

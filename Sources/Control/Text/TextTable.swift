@@ -2,7 +2,6 @@ import Base
 
 /// Text in aligned columns, for terminals.
 package struct TextTable: Sendable {
-    /// Which side of a column its cells stand at.
     package enum Alignment: Sendable {
         case left
         case right
@@ -11,7 +10,7 @@ package struct TextTable: Sendable {
     private let columns: [(title: String, alignment: Alignment)]
     private var rows: [[String]] = []
 
-    /// Begins a table; titles are written in the first line.
+    /// Creates a table whose first line holds the column titles.
     package init(_ columns: [(title: String, alignment: Alignment)]) {
         self.columns = columns
     }
