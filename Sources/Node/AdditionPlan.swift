@@ -1,28 +1,27 @@
 import Control
 import Gossip
 
-/// What has to be decided for a command about a pool's list of backends, by what the pool has.
+/// The override change needed to add or remove a backend, given the pool's current state.
 enum AdditionPlan: Equatable {
-    /// This is decided (``Decision/Property/presence``); nil takes the present decision back.
+    /// Set the presence override to this value, or clear it if nil.
     case decide(UInt32?)
-    /// Nothing has to be decided: the pool is as the command wants it.
+    /// The pool is already in the requested state.
     case nothing
-    /// There is no such backend, as this says.
+    /// The backend does not exist.
     case missing(String)
-    /// The command contradicts what the pool has, as this says.
+    /// The command conflicts with the pool's state.
     case conflict(String)
 
-    /// Finds out what to do.
+    /// Plans a command.
     ///
-    /// A backend that the pool has without operators' commands is removed by a decision that holds until the backend is added
-    /// again. Adding it takes that decision back instead of making another one, so the backend still leaves the pool when it
-    /// leaves the configuration.
+    /// Removing a configured backend sets an override. Adding it again clears that override instead of setting another,
+    /// so the backend still leaves the pool when it is removed from the configuration.
     ///
     /// - Parameters:
-    ///   - command: What is wanted.
+    ///   - command: The requested change.
     ///   - address: The backend's address.
-    ///   - isOwn: Whether the pool has the backend without operators' commands.
-    ///   - present: The decision in force about it.
+    ///   - isConfigured: Whether the backend is in the pool without any override.
+    ///   - current: The value of the backend's current presence override.
     init(_ command: AdditionCommand, address: String, isOwn: Bool, present: UInt32?) {
         let isAdded = present != nil && present != Decision.removed
         switch command.change {
@@ -31,14 +30,14 @@ enum AdditionPlan: Equatable {
         case .add(let weight) where weight != nil || command.expires != nil:
             self = .conflict(
                 """
-                pool \(command.pool) has \(address) by its configuration, with a weight and for good; apus weight changes the \
+                pool \(command.pool) already has \(address) in its configuration; use apus weight to change its \
                 weight
                 """
             )
         case .add: self = present == nil ? .nothing : .decide(nil)
         case .remove where isOwn: self = .decide(Decision.removed)
         case .remove where isAdded && command.expires != nil:
-            self = .conflict("\(address) was added by a command and would not return; apus drain --expires pauses it")
+            self = .conflict("\(address) was added at runtime, so removal is permanent; use apus drain --expires")
         case .remove where isAdded: self = .decide(nil)
         case .remove where present == Decision.removed: self = .nothing
         case .remove: self = .missing("pool \(command.pool) has no backend \(address); apus pools lists them")

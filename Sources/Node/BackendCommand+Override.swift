@@ -3,7 +3,7 @@ import Discovery
 import Gossip
 
 extension BackendCommand {
-    /// What the command decides about.
+    /// The backend property that the command overrides.
     var subject: Decision.Subject {
         switch self.change {
         case .weight: Decision.Subject(pool: self.pool, backend: self.backend, property: .weight)
@@ -11,7 +11,7 @@ extension BackendCommand {
         }
     }
 
-    /// The decision; nil for one that takes an earlier one back.
+    /// The override's value, or nil to clear it.
     var value: UInt32? {
         switch self.change {
         case .weight(let weight): weight.map { UInt32(clamping: $0) }
@@ -19,9 +19,10 @@ extension BackendCommand {
         }
     }
 
-    /// When it ends by itself, in milliseconds since 1970.
+    /// The override's expiry in Unix milliseconds.
     ///
-    /// What is decided about a backend that no list has does not end when lists leave it out, even if its pool is made from some.
+    /// An override of a backend that did not come from service discovery must not lapse when discovery omits that
+    /// backend, even if its pool uses discovery.
     func expiry(now: UInt64, origin: BackendOrigin) -> UInt64? {
         if let expires = self.expires { return now &+ UInt64(max(0, min(expires / .milliseconds(1), 1e15))) }
         return self.value != nil && (self.isKept || origin == .besideLists) ? Decision.keptExpiry(from: now) : nil

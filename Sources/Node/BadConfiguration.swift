@@ -1,9 +1,8 @@
-/// A configuration that cannot be used.
+/// The error thrown for an invalid configuration.
 package struct BadConfiguration: Error, Sendable, Equatable {
-    /// All that is wrong, each in a line as `apus check` prints it; never empty.
+    /// One or more error messages, as `apus check` prints them.
     package var lines: [String]
 
-    /// `lines`: At least one.
     package init(_ lines: [String]) {
         self.lines = lines
     }

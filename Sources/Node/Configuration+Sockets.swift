@@ -3,9 +3,9 @@ import EventLoops
 import Systemd
 
 extension Configuration {
-    /// The same with the names of sockets that systemd passed for addresses that it has without a name.
+    /// Returns a copy in which listeners without a socket name use the systemd socket bound to their address.
     ///
-    /// The node could not open them itself: they are taken.
+    /// The node could not bind those addresses itself, because they are in use.
     func using(_ inherited: [InheritedSocket]) -> Self {
         var places: [String: [Endpoint]] = [:]
         for socket in inherited where socket.kind == .stream {

@@ -1,9 +1,9 @@
 import ApusConfiguration
 import ServiceLifecycle
 
-/// Has the node use what containers add, as long as it runs.
+/// Keeps the node's configuration in sync with container labels.
 struct ContainerService: Service {
-    /// Between two checks of whether a reload has named another engine, and two attempts to apply what could not be.
+    /// The interval for checking whether a reload changed the Docker endpoint, and for retrying failed updates.
     private static let interval = Duration.seconds(1)
 
     let source: ContainerSource
@@ -18,7 +18,7 @@ struct ContainerService: Service {
         }
     }
 
-    /// Returns when the configuration names another engine, or none, or when the engine's changes are not told any more.
+    /// Applies container changes until the configured Docker endpoint changes or its stream ends.
     private func follow(_ docker: DockerSource) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {

@@ -3,13 +3,13 @@ import Certificates
 import Discovery
 import Kubernetes
 
-/// Tells all that containers of an engine add to the configuration, at first and whenever it has changed.
+/// Streams the configuration that an engine's containers define, initially and after each change.
 ///
-/// It ends with the task that asks.
+/// The stream ends with the consuming task.
 package typealias ContainerSource = @Sendable (DockerSource) -> AsyncStream<SourceState>
 
 extension Node {
-    /// How long a start waits for an engine; the node then begins with what the file has.
+    /// How long startup waits for the container engine before continuing with the file's configuration.
     private static let enginePatience = Duration.seconds(3)
 
     /// The containers that an engine lists.
@@ -27,9 +27,9 @@ extension Node {
         AsyncStream { $0.finish() }
     }
 
-    /// What containers add when a node starts: without it, requests for them would be answered 404 for a moment.
+    /// Fetches the containers' configuration at startup, so their requests do not briefly get 404.
     ///
-    /// - Returns: nil where the configuration names no engine, or that is silent.
+    /// - Returns: Nil if no engine is configured or it does not respond in time.
     package static func firstContainers(for configuration: Configuration, of source: @escaping ContainerSource) async
         -> SourceState?
     {
@@ -50,7 +50,7 @@ extension Node {
 }
 
 extension Node {
-    /// What is wrong now with the containers and Ingresses that a configuration names, each in one line.
+    /// Returns the current errors of the configured containers and Ingresses, one line each.
     package static func sourceFaults(for configuration: Configuration) async -> [String] {
         let containers = await self.firstContainers(for: configuration, of: self.containers)
         var joined = JoinedConfiguration(configuration, containers)
@@ -62,7 +62,7 @@ extension Node {
 }
 
 extension SourceClient {
-    /// Bytes of an engine's answer: some thousand containers.
+    /// The maximum response size from the engine, enough for a few thousand containers.
     private static let engineSizeMax = 16 << 20
 
     fileprivate func ask(

@@ -3,9 +3,9 @@ import Control
 import Gossip
 import ServiceLifecycle
 
-/// Keeps up to date what the node tells the cluster of itself: whether it is ready, whether it drains.
+/// Publishes changes in the node's readiness and drain state to the cluster.
 struct FactsService: Service {
-    /// Between two checks of these facts.
+    /// The polling interval.
     private static let interval = Duration.milliseconds(100)
 
     let cluster: ClusterService
@@ -13,8 +13,7 @@ struct FactsService: Service {
     let facts: NodeFacts
 
     func run() async throws {
-        // The group ends its services one after the other, this one after the data plane, so that the cluster knows of a node
-        // that it drains.
+        // This service stops after the data plane, so the cluster learns that the node is draining.
         await cancelWhenGracefulShutdown { await self.watch() }
     }
 

@@ -6,12 +6,12 @@ import Glibc
 package import Kubernetes
 import ServiceLifecycle
 
-/// Has the node serve the Ingresses and Gateways of Kubernetes, as long as it runs.
+/// Keeps the node's configuration in sync with Kubernetes Ingresses and Gateways.
 struct IngressService: Service {
     private let controller: IngressController
     private let node: IngressController.Node
 
-    /// Nil where the configuration names no API server.
+    /// Returns nil if Kubernetes is not configured.
     init?(_ part: Node.ClusterPart, reload: Reload, discovery: Discovery, cluster: ClusterService?) {
         guard let controller = part.ingresses else { return nil }
         self.controller = controller
@@ -38,10 +38,10 @@ struct IngressService: Service {
 }
 
 extension Node {
-    /// Bytes of an answer of an API server: 500 objects of a size that hardly any has.
+    /// The maximum API server response size, enough for 500 unusually large objects.
     private static let objectListMax = 128 << 20
 
-    /// Nil where the configuration names no API server.
+    /// Returns nil if Kubernetes is not configured.
     static func ingressController(for configuration: Configuration) -> IngressController? {
         let checks = IngressController.Checks(
             regex: { self.validateRegularExpression($0) },
@@ -53,7 +53,7 @@ extension Node {
     package static func apiServer(of source: KubernetesSource) -> APIServer {
         let client = SourceClient(trusting: source.authorities)
         return APIServer(source, variable: { getenv($0).map { String(cString: $0) } }) { asked throws(APIFailure) in
-            guard let address = WebAddress(asked.url) else { throw APIFailure("has an address that is no URL") }
+            guard let address = WebAddress(asked.url) else { throw APIFailure("has an invalid URL") }
             let request = HTTPClient.Request(
                 method: asked.method,
                 address,
@@ -61,7 +61,7 @@ extension Node {
                 body: asked.body,
                 timeout: asked.timeout,
                 sizeMax: self.objectListMax,
-                // To write a status or an event twice does no harm.
+                // Writing a status or an event twice is harmless.
                 mayRepeat: true,
                 piece: asked.piece
             )
@@ -69,13 +69,13 @@ extension Node {
                 let answer = try await client.send(request)
                 return (answer.status, answer.body)
             } catch {
-                throw APIFailure("gives no answer: \(error.text)")
+                throw APIFailure("does not respond: \(error.text)")
             }
         }
     }
 }
 
 extension Configuration {
-    /// Whether members may be told secrets, which only a cluster with a key hides from others.
+    /// Whether secrets may be sent to other members, which requires an encrypted cluster.
     var sharesSecrets: Bool { if case .keyFile? = self.cluster?.security { true } else { false } }
 }

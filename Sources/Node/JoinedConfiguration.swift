@@ -1,28 +1,30 @@
 import ApusConfiguration
 
-/// The configuration that a node works by: the file's, and what objects outside of the file add.
+/// The node's effective configuration: the file merged with fragments from containers and Kubernetes.
 struct JoinedConfiguration: Sendable {
-    /// As the file has it.
+    /// The configuration from the file alone.
     private(set) var file: Configuration
     private(set) var whole: Configuration
-    /// What is wrong with what others than the file add.
+    /// The errors in dynamic sources.
     private(set) var faults: [PartFault] = []
-    /// What containers add; nil while no engine has told anything.
+    /// The configuration from containers, or nil until the engine has responded.
     private var containers: SourceState?
-    /// Whose containers these are.
+    /// The engine that `containers` came from.
     private var source: DockerSource?
-    /// What Ingresses add; nil until they are known.
+    /// The configuration from Ingresses, or nil until they are loaded.
     private var ingresses: SourceState?
     private var merger: PartMerger
 
-    /// `containers`: What those of the engine add that the file names.
+    /// Merges a file with the containers of the engine that it configures.
     init(_ file: Configuration, _ containers: SourceState?) {
         (self.file, self.whole, self.containers, self.source) = (file, file, containers, file.docker)
         self.merger = PartMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
         self.join()
     }
 
-    /// The same containers with another file, unless that names others.
+    /// Returns a copy with a new file.
+    ///
+    /// The containers are ignored if that file configures a different engine.
     func with(_ file: Configuration) -> Self {
         var next = self
         next.file = file
@@ -30,7 +32,7 @@ struct JoinedConfiguration: Sendable {
         return next
     }
 
-    /// The same file with these containers.
+    /// Returns a copy with new containers.
     func with(_ containers: SourceState, of source: DockerSource) -> Self {
         var next = self
         (next.containers, next.source) = (containers, source)
@@ -55,14 +57,14 @@ struct JoinedConfiguration: Sendable {
             checkFile: { Node.validateFile($0, isStrict: false) }
         )
         let own = [(PartSource.docker, containers), (.kubernetes, self.ingresses)]
-        // Only the first ones are shown, and a source that is away explains much.
+        // Only the first errors are shown, so start with unavailable sources, which explain many others.
         let troubles = own.compactMap { source, state in
             state?.trouble.map { PartFault(origin: source.rawValue, path: "", message: $0, isWarning: true) }
         }
         self.faults = troubles + self.faults + own.flatMap { $0.1?.faults ?? [] }
     }
 
-    /// Whether all is as in another one but for the backends of pools, whose lists can change without a reload.
+    /// Whether the configurations differ at most in their backend lists, which can change without a reload.
     func hasOnlyOtherBackends(than other: Self) -> Bool {
         let (own, others) = (self.whole.pools, other.whole.pools)
         guard own.count == others.count,

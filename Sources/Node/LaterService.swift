@@ -1,9 +1,9 @@
 import ServiceLifecycle
 
-/// A service that begins only after something else has happened.
+/// Delays the start of a service until a precondition is met.
 struct LaterService: Service {
     let service: any Service
-    /// Returns when the service is to begin, or throws what keeps the node from starting.
+    /// Returns when the service may start, or throws a startup error.
     let begin: @Sendable () async throws -> Void
 
     func run() async throws {

@@ -7,12 +7,12 @@ import NIOCore
 
 /// Fetches lists of backends from URLs.
 final class ListClient: Sendable {
-    /// Ways to know servers that are remembered, the last ones used.
+    /// The capacity of the LRU cache of clients.
     private static let clientMax = 64
 
     private let eventLoop: any EventLoop
     private let logger: Logger
-    /// Clients by how they know servers of https, the last one used at the end.
+    /// HTTP clients by TLS settings, most recently used last.
     private let clients = NIOLockedValueBox<[(tls: Pool.TLS, client: HTTPClient)]>([])
 
     init(on eventLoop: any EventLoop, logger: Logger) {
@@ -22,7 +22,7 @@ final class ListClient: Sendable {
 
     /// Sends a request for a list.
     func fetch(_ list: Pool.RemoteList, _ fields: [(name: String, value: String)]) async -> ListAnswer {
-        guard let address = WebAddress(list.url) else { return .failed(reason: "is no URL of http or https") }
+        guard let address = WebAddress(list.url) else { return .failed(reason: "is not an http or https URL") }
         let client: HTTPClient
         do {
             client = try self.client(by: list.tls)
@@ -32,7 +32,7 @@ final class ListClient: Sendable {
         defer {
             if let reason = client.takeRefusal() {
                 self.logger.error(
-                    "changed certificates cannot be used; going on with those before",
+                    "cannot load changed certificates; keeping the previous ones",
                     metadata: ["list": "\(list.name)", "reason": "\(reason)"]
                 )
             }
@@ -46,7 +46,7 @@ final class ListClient: Sendable {
         }
     }
 
-    /// The client for servers that are known in a certain way; reads files for a new one.
+    /// Returns the cached client for these TLS settings, or creates one, which reads certificate files.
     private func client(by tls: Pool.TLS) throws -> HTTPClient {
         let known = self.clients.withLockedValue { clients -> HTTPClient? in
             guard let place = clients.firstIndex(where: { $0.tls == tls }) else { return nil }

@@ -5,21 +5,20 @@ import Control
 import Discovery
 import Gossip
 
-/// Which backends operators add to pools and remove from them.
+/// Executes and lists the commands that add backends to pools or remove them.
 struct ListedBackends: Sendable {
     let cluster: ClusterService
-    /// Knows which backends pools have without operators' commands.
+    /// Provides each pool's backends before overrides are applied.
     let discovery: Discovery
-    /// Has the data plane use what has changed.
+    /// Applies changes to the data plane.
     let reload: Reload
 
-    /// What is in force, for the admin API.
+    /// Returns the active additions and removals.
     func report() async -> [AdditionReport] {
         let now = WallClock.milliseconds
         return await self.inForce().map { AdditionReport($0, now: now) }
     }
 
-    /// Carries out an operator's command.
     func carryOut(_ command: AdditionCommand) async -> AdditionOutcome {
         guard let own = self.discovery.ownBackends(of: command.pool) else {
             return .missing("no pool is named \(command.pool.prefix(64)); apus pools lists them")
@@ -28,7 +27,7 @@ struct ListedBackends: Sendable {
         do throws(AddressProblem) {
             address = try Self.address(of: command, in: own)
         } catch {
-            return .bad("\(command.backend.prefix(128)) is no backend's address: \(error.remedy)")
+            return .bad("\(command.backend.prefix(128)) is not a valid backend address: \(error.remedy)")
         }
         let subject = Decision.Subject(pool: command.pool, backend: address.text, property: .presence)
         let isOwn = own.contains { $0.isAt(address) }
@@ -37,7 +36,7 @@ struct ListedBackends: Sendable {
         if case .decide(let value) = plan {
             let expiry = command.expires.map { WallClock.milliseconds &+ UInt64($0 / .milliseconds(1)) }
             guard await self.cluster.decide(subject, value: value, expiry: expiry) else {
-                return .unavailable("the node is starting or ending, or has too many decisions")
+                return .unavailable("the node is starting or shutting down, or has too many overrides")
             }
             await self.reload.changeBackends()
         }
@@ -48,7 +47,9 @@ struct ListedBackends: Sendable {
         }
     }
 
-    /// The address that a command names; what is removed may be named as `apus pools` shows it, or as its entry is.
+    /// Resolves a command's backend address.
+    ///
+    /// A removal also accepts the name shown by `apus pools`, or the configured entry.
     private static func address(
         of command: AdditionCommand,
         in own: [Pool.Backend]
@@ -83,7 +84,7 @@ struct ListedBackends: Sendable {
 }
 
 extension AdditionReport {
-    /// A decision as the admin API tells it; one without a value is none.
+    /// Converts a presence override, which must have a value, to its admin API form.
     fileprivate init(_ decision: Decision, now: UInt64) {
         let weight = decision.value.flatMap { $0 == Decision.removed ? nil : Int($0) }
         self.init(

@@ -6,7 +6,7 @@ import Discovery
 import Gossip
 
 extension MemberLists {
-    /// Asks the members of the node's cluster.
+    /// Creates lookups that query the other cluster members.
     init(of cluster: ClusterService) {
         self.init(
             addresses: { host in
@@ -28,7 +28,7 @@ extension MemberLists {
 }
 
 extension Discovery {
-    /// What another member is told that asks for the addresses or records of a name.
+    /// Handles another member's query for the addresses, records or backends of a name.
     func list(for question: NameList.Question) -> NameList? {
         switch question.kind {
         case .addresses: self.addresses(of: question.name).map { NameList(age: $0.age, addresses: $0.values.shared) }
@@ -42,7 +42,9 @@ extension Discovery {
 }
 
 extension RemotePlace {
-    /// What members call the list: a hash, since a URL may be longer than a name that they understand.
+    /// The list's name in cluster queries.
+    ///
+    /// It is a hash, because a URL may exceed the name length limit.
     fileprivate var question: String {
         let hash = SHA256.hash(Array("\(self.pool) \(self.name)".utf8))
         return hash.map { String($0, radix: 16) }.joined(separator: ".")
@@ -50,7 +52,7 @@ extension RemotePlace {
 }
 
 extension AgedList {
-    /// A list of this age; nil when nothing is in it.
+    /// Creates a list of the given age, or returns nil if it is empty.
     fileprivate init?(_ values: [Value], since age: Duration) {
         guard !values.isEmpty else { return nil }
         self.init(values: values, age: age)
@@ -58,7 +60,7 @@ extension AgedList {
 }
 
 extension [ScopedAddress] {
-    /// The addresses that mean the same on every host, which those with a zone do not.
+    /// The addresses without an IPv6 zone, which are valid on every host.
     fileprivate var shared: [[UInt8]] { self.filter(\.zone.isEmpty).map(\.bytes) }
 }
 

@@ -3,7 +3,7 @@ import Control
 import Gossip
 
 extension MemberReport {
-    /// What the admin API tells of a member.
+    /// Converts a member to its admin API form.
     init(_ member: ClusterReport.Member) {
         self.init(
             name: member.identity.name,
@@ -28,7 +28,7 @@ extension MemberReport {
 }
 
 extension ClusterStatus {
-    /// What the admin API tells of the cluster.
+    /// Converts a cluster report to its admin API form.
     init(_ report: ClusterReport) {
         self.init(
             name: report.clusterName,

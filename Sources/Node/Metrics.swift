@@ -5,11 +5,13 @@ import Gossip
 import Routing
 import Statistics
 
-/// All metrics but those of the process, each in a line: its name, what it is, and its value in a report.
+/// Defines the name, help text and value of every metric except the process metrics.
 enum Metrics {
     private typealias Label = MetricSample.Label
 
-    /// In a fixed order; a metric without samples is not written.
+    /// Returns the metric families in a fixed order.
+    ///
+    /// Families without samples are not rendered.
     static func families(
         _ report: NodeReport,
         certificates: [CertificateStatus],
@@ -34,7 +36,7 @@ enum Metrics {
 
     private static let node: [Metric<NodeReport>] = [
         .gauge("apus_ready", "Whether the node should receive traffic.") { $0.isReady ? 1 : 0 },
-        .gauge("apus_in_flight", "Exchanges under way.") { $0.inFlight },
+        .gauge("apus_in_flight", "Exchanges in flight.") { $0.inFlight },
         .counter(
             "apus_access_log_dropped_bytes_total",
             "Bytes of access log lines that were lost because they could not be written in time."
@@ -42,24 +44,24 @@ enum Metrics {
         .counter("apus_access_log_failures_total", "Writes of the access log that failed.") { $0.accessLogFailures },
         .counter(
             "apus_log_dropped_lines_total",
-            "Messages of the node that were lost because nobody took them in time."
+            "Log messages dropped because the log destination was too slow."
         ) { $0.droppedLogLines },
         .counter(
             "apus_expressions_given_up_total",
-            "Values too costly for a route's expression: of a head, answered 400; of a body, no match."
+            "Route regex matches aborted as too costly: 400 for a request head, no match for a body."
         ) { $0.expressionsGivenUp },
     ]
 
     private static let spans: [Metric<NodeReport>] = [
-        .counter("apus_spans_exported_total", "Spans that a collector took.") { $0.exportedSpans },
-        .counter("apus_spans_lost_total", "Spans that no collector has, by reason.", by: "reason") { $0.lostSpans },
+        .counter("apus_spans_exported_total", "Spans accepted by a collector.") { $0.exportedSpans },
+        .counter("apus_spans_lost_total", "Spans that were not exported, by reason.", by: "reason") { $0.lostSpans },
     ]
 
     static func families(of service: BanService) -> [MetricFamily] { MetricFamily.all(self.bans, [([], service)]) }
 
     private static let bans: [Metric<BanService>] = [
-        .gauge("apus_bans", "Bans and operators' limits that hold.") { $0.count },
-        .counter("apus_bans_made_total", "Bans that rules have made at this node.") { $0.book.madeCount },
+        .gauge("apus_bans", "Active bans and operator-set rate limits.") { $0.count },
+        .counter("apus_bans_made_total", "Bans created by rules on this node.") { $0.book.madeCount },
     ]
 
     // MARK: Listeners
@@ -67,18 +69,18 @@ enum Metrics {
     private static let listeners: [Metric<ListenerReport>] = [
         .gauge("apus_listener_connections", "Client connections and UDP sessions open.") { $0.connections },
         .gauge("apus_listener_tunnels", "Client connections that carry another protocol.") { $0.tunnels },
-        .counter("apus_listener_accepted_total", "Client connections and UDP sessions begun.") { $0.accepted },
+        .counter("apus_listener_accepted_total", "Client connections and UDP sessions accepted.") { $0.accepted },
         .counter("apus_listener_accept_failures_total", "Failures to accept a connection.") { $0.acceptFailures },
         .counter(
             "apus_listener_errors_total",
-            "Requests refused or broken off before a pool was chosen, by reason.",
+            "Requests rejected or aborted before a pool was chosen, by reason.",
             by: "reason"
         ) { $0.reasons },
-        .counter("apus_listener_requests_total", "Requests, by their version of HTTP.", by: "version") {
+        .counter("apus_listener_requests_total", "Requests, by HTTP version.", by: "version") {
             Dictionary(($0.versions ?? []).map { ($0.version, $0.requests) }, uniquingKeysWith: +)
         },
-        .counter("apus_quic_packets_total", "Packets of HTTP/3, by what became of them.", by: "outcome") { $0.packets },
-        .counter("apus_listener_answers_total", "Redirects and fixed answers of routes, by status code.", by: "code") {
+        .counter("apus_quic_packets_total", "QUIC packets, by outcome.", by: "outcome") { $0.packets },
+        .counter("apus_listener_answers_total", "Route redirects and fixed responses, by status code.", by: "code") {
             $0.answers
         },
     ]
@@ -89,7 +91,7 @@ enum Metrics {
         }
     ]
 
-    /// Routes have no names: their number and what they match tell them apart.
+    /// Labels routes by position and match condition, because they have no names.
     private static func routes(_ listeners: [([Label], ListenerReport)]) -> [([Label], RouteReport)] {
         listeners.flatMap { labels, listener in
             listener.routes.enumerated().map { index, route in
@@ -101,24 +103,24 @@ enum Metrics {
     private static let secureListeners: [Metric<ListenerReport>] = [
         .gauge(
             "apus_tls_revocation_list_expiry_timestamp_seconds",
-            "Until when an authority's list of revoked certificates is good, in seconds since 1970.",
+            "Expiry time of a CA's certificate revocation list, in Unix seconds.",
             by: "authority"
         ) { $0.listEnds },
-        .counter("apus_tls_handshakes_total", "TLS handshakes of clients that were completed.") { $0.handshakes },
+        .counter("apus_tls_handshakes_total", "Completed client TLS handshakes.") { $0.handshakes },
         .counter(
             "apus_tls_handshake_failures_total",
-            "TLS handshakes of clients that came to nothing, by reason.",
+            "Failed client TLS handshakes, by reason.",
             by: "reason"
         ) { $0.handshakeFailures },
     ]
 
     private static let streams: [Metric<ListenerReport.Streams>] = [
-        .gauge("apus_stream_connections", "Connections of tcp listeners to backends now.") { $0.open },
-        .counter("apus_stream_begun_total", "Connections of tcp listeners to backends.") { $0.total },
-        // OpenMetrics would take this name and that of the gauge for the same metric.
+        .gauge("apus_stream_connections", "Open backend connections of TCP listeners.") { $0.open },
+        .counter("apus_stream_begun_total", "Backend connections opened by TCP listeners.") { $0.total },
+        // In OpenMetrics this name collides with that of the gauge.
         .counter("apus_stream_connections_total", "Old name of apus_stream_begun_total.") { $0.total },
-        .counter("apus_stream_received_bytes_total", "Bytes of clients passed on to backends.") { $0.received },
-        .counter("apus_stream_sent_bytes_total", "Bytes of backends passed on to clients.") { $0.sent },
+        .counter("apus_stream_received_bytes_total", "Bytes forwarded from clients to backends.") { $0.received },
+        .counter("apus_stream_sent_bytes_total", "Bytes forwarded from backends to clients.") { $0.sent },
     ]
 
     private static func streams(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Streams)] {
@@ -128,14 +130,14 @@ enum Metrics {
     }
 
     private static let datagrams: [Metric<ListenerReport.Datagrams>] = [
-        .counter("apus_udp_datagrams_total", "Datagrams of clients (in) and of backends (out).", by: "direction") {
+        .counter("apus_udp_datagrams_total", "Datagrams from clients (in) and backends (out).", by: "direction") {
             $0.passed
         },
-        .counter("apus_udp_bytes_total", "Bytes of these datagrams.", by: "direction") { $0.bytes },
+        .counter("apus_udp_bytes_total", "Bytes of forwarded datagrams.", by: "direction") { $0.bytes },
         .counter("apus_udp_datagrams_lost_total", "Datagrams that the node dropped, by reason.", by: "reason") {
             $0.losses
         },
-        .counter("apus_udp_sessions_ended_total", "Sessions that are over, by reason.", by: "reason") { $0.ends },
+        .counter("apus_udp_sessions_ended_total", "Ended UDP sessions, by reason.", by: "reason") { $0.ends },
     ]
 
     private static func datagrams(_ listeners: [([Label], ListenerReport)]) -> [([Label], ListenerReport.Datagrams)] {
@@ -145,36 +147,36 @@ enum Metrics {
     // MARK: Pools
 
     private static let pools: [Metric<PoolReport>] = [
-        .counter("apus_requests_total", "Requests answered, by status code.", by: "code") { $0.responses },
-        .counter("apus_errors_total", "Requests answered by the node or broken off, by reason.", by: "reason") {
+        .counter("apus_requests_total", "Requests, by response status code.", by: "code") { $0.responses },
+        .counter("apus_errors_total", "Local error responses and aborted requests, by reason.", by: "reason") {
             $0.reasons
         },
         .counter(
             "apus_invalid_responses_total",
-            "Answers of backends that were refused, by the rule broken.",
+            "Invalid backend responses, by violated rule.",
             by: "rule"
         ) { $0.faults },
-        .histogram("apus_request_duration_seconds", "From a request's head to its response's end.") { $0.duration },
+        .histogram("apus_request_duration_seconds", "Time from request head to end of response.") { $0.duration },
         .counter("apus_request_bytes_total", "Payload bytes of requests.") { $0.requestBytes },
         .counter("apus_response_bytes_total", "Bytes of responses, heads included.") { $0.responseBytes },
-        .counter("apus_sticky_requests_total", "Requests by what became of their sticky cookie.", by: "result") {
+        .counter("apus_sticky_requests_total", "Requests, by sticky cookie result.", by: "result") {
             $0.sessions
         },
-        .counter("apus_mirrored_requests_total", "Copies of other pools' requests sent.") { $0.mirrors },
-        .counter("apus_mirrored_requests_dropped_total", "Copies that were not sent.") { $0.mirrorsDropped },
-        .counter("apus_retries_refused_total", "Retries that the pool's budget or limit forbade.") {
+        .counter("apus_mirrored_requests_total", "Requests mirrored to this pool.") { $0.mirrors },
+        .counter("apus_mirrored_requests_dropped_total", "Mirrored requests dropped.") { $0.mirrorsDropped },
+        .counter("apus_retries_refused_total", "Retries denied by the pool's budget or limit.") {
             $0.retriesRefused
         },
-        .gauge("apus_pool_waiting", "Requests that wait for a backend with room.") { $0.waiting },
+        .gauge("apus_pool_waiting", "Requests queued for a backend with capacity.") { $0.waiting },
     ]
 
     private static let sources: [Metric<PoolReport.Source>] = [
-        .gauge("apus_source_current", "Whether the last look-up of a list of backends brought it.") {
+        .gauge("apus_source_current", "Whether the last lookup of a backend list succeeded.") {
             $0.state == "current" ? 1 : 0
         },
         .gauge("apus_source_entries", "Addresses, SRV records or backends in the list in use.") { $0.entries },
-        .gauge("apus_source_age_seconds", "Since a look-up last brought the list.") { $0.ageSeconds.map { Int($0) } },
-        .counter("apus_source_failures_total", "Look-ups that brought no list.") { $0.failures },
+        .gauge("apus_source_age_seconds", "Time since the last successful lookup.") { $0.ageSeconds.map { Int($0) } },
+        .counter("apus_source_failures_total", "Failed backend list lookups.") { $0.failures },
     ]
 
     private static func sources(_ pools: [([Label], PoolReport)]) -> [([Label], PoolReport.Source)] {
@@ -189,25 +191,27 @@ enum Metrics {
         .gauge("apus_backend_up", "Whether the backend takes new requests.") { $0.state == .up ? 1 : 0 },
         .gauge("apus_backend_weight", "The backend's weight.") { $0.weight },
         .gauge("apus_backend_in_flight", "Exchanges in flight.") { $0.inFlight.local },
-        .gauge("apus_backend_idle_connections", "Idle connections kept.") { $0.idleConnections },
+        .gauge("apus_backend_idle_connections", "Idle keep-alive connections.") { $0.idleConnections },
         .gauge(
             "apus_backend_last_success_timestamp_seconds",
-            "Its last answer without an error, or check that it passed."
+            "Time of the backend's last successful response or health check."
         ) { $0.lastSuccess },
     ]
 
     private static let counts: [Metric<BackendReport.Counts>] = [
-        .counter("apus_backend_requests_total", "Requests sent, repeated attempts included.") { $0.requests },
-        .counter("apus_backend_failures_total", "Broken, late or invalid answers, and 5xx.") { $0.failures },
+        .counter("apus_backend_requests_total", "Requests sent, including retries.") { $0.requests },
+        .counter("apus_backend_failures_total", "Aborted, timed-out, invalid or 5xx responses.") { $0.failures },
         .counter("apus_backend_connects_total", "Connections opened.") { $0.connects },
         .counter("apus_backend_connect_failures_total", "Connections that failed.") { $0.connectFailures },
         .counter("apus_backend_retries_total", "Requests sent again after an attempt here failed.") { $0.retries },
-        .counter("apus_backend_ejections_total", "Times live traffic's failures ejected it.") { $0.ejections },
+        .counter("apus_backend_ejections_total", "Ejections by passive health checks.") { $0.ejections },
         .counter("apus_backend_check_successes_total", "Health checks that succeeded.") { $0.checkSuccesses },
         .counter("apus_backend_check_failures_total", "Failed health checks.") { $0.checkFailures },
     ]
 
-    /// Sums over a pool never fall, since they include what was counted at backends that have left.
+    /// Returns the per-backend counters.
+    ///
+    /// Removed backends are included, so that sums over a pool never decrease.
     private static func counts(_ pools: [PoolReport]) -> [MetricFamily] {
         let former = PoolReport.formerBackends
         let records = pools.flatMap { pool in
@@ -227,11 +231,11 @@ enum Metrics {
     private static let certificatesInUse: [Metric<CertificateInUse>] = [
         .gauge(
             "apus_tls_certificate_expiry_timestamp_seconds",
-            "Until when a certificate in use is valid, in seconds since 1970."
+            "Expiry time of a certificate in use, in Unix seconds."
         ) { $0.expiry }
     ]
 
-    /// One file may hold the certificate of several names, and be named twice; it is reported once.
+    /// Reports each certificate file once per listener or pool, even if it is configured for several names.
     private static func certificates(_ report: NodeReport) -> [([Label], CertificateInUse)] {
         var known: Set<[String]> = []
         return report.certificates.filter { known.insert([$0.user, $0.file]).inserted }.map { certificate in
@@ -243,13 +247,13 @@ enum Metrics {
     private static let orderedCertificates: [Metric<CertificateStatus>] = [
         .gauge(
             "apus_certificate_expiry_timestamp_seconds",
-            "Until when an ordered certificate is valid, in seconds since 1970; 0 for one that is missing."
+            "Expiry time of an ACME certificate, in Unix seconds; 0 if there is none."
         ) { $0.notAfter ?? 0 },
         .gauge(
             "apus_certificate_next_order_timestamp_seconds",
-            "When the next certificate of a name is ordered, in seconds since 1970."
+            "Time of the next ACME order for a name, in Unix seconds."
         ) { $0.nextAt },
-        .gauge("apus_certificate_order_failures", "Orders of a name that failed since its last certificate.") {
+        .gauge("apus_certificate_order_failures", "Failed ACME orders for a name since its last issuance.") {
             $0.failures
         },
     ]
@@ -277,37 +281,37 @@ enum Metrics {
             }
             return Dictionary(uniqueKeysWithValues: counts)
         },
-        .gauge("apus_cluster_alone", "1 while no other member is known to live, though the configuration names some.") {
+        .gauge("apus_cluster_alone", "1 if seeds are configured but no other member is known to be alive.") {
             $0.isAlone ? 1 : 0
         },
-        .gauge("apus_cluster_missing_seeds", "Members to join that do not take part, by what is wrong.", by: "reason") {
+        .gauge("apus_cluster_missing_seeds", "Seeds that are not in the cluster, by reason.", by: "reason") {
             Metrics.count($0.missingSeeds, of: ClusterReport.Trouble.ofSeeds)
         },
         .gauge(
             "apus_cluster_blocked_members",
-            "Living members that not all traffic of this node reaches, by what is wrong.",
+            "Live members to which some of this node's traffic is blocked, by reason.",
             by: "reason"
         ) { Metrics.count($0.blockedMembers, of: ClusterReport.Trouble.ofMembers) },
     ]
 
-    /// How many troubles there are of each kind, 0 included.
+    /// Counts problems by kind, including kinds with a count of 0.
     private static func count(_ troubles: [ClusterReport.Trouble], of kinds: [String]) -> [String: Int] {
         Dictionary(kinds.map { ($0, 0) } + troubles.map { ($0.kind, 1) }, uniquingKeysWith: +)
     }
 
     private static let ages: [Metric<ClusterReport.Member>] = [
-        .real("apus_cluster_view_age_seconds", "Time since a living member's last word.") { member in
+        .real("apus_cluster_view_age_seconds", "Time since a live member's last message.") { member in
             member.lastHeardAge.map { $0 / .seconds(1) }
         }
     ]
 
     private static let traffic: [Metric<TrafficCount>] = [
         .counter("apus_cluster_packets_total", "Packets and frames by outcome.") { Int(clamping: $0.packets) },
-        .counter("apus_cluster_bytes_total", "Their bytes.") { Int(clamping: $0.bytes) },
+        .counter("apus_cluster_bytes_total", "Bytes of packets and frames.") { Int(clamping: $0.bytes) },
     ]
 
     private static let overrides: [Metric<ClusterReport>] = [
-        .gauge("apus_cluster_overrides", "Operators' decisions in force.") {
+        .gauge("apus_cluster_overrides", "Active backend overrides.") {
             $0.decisions.count { $0.kind == .override }
         }
     ]

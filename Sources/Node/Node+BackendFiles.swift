@@ -2,10 +2,10 @@ import ApusConfiguration
 import Discovery
 
 extension Node {
-    /// What is wrong with a file that a pool takes backends from.
+    /// Validates a backend list file.
     ///
-    /// None of it keeps a node from running, since the file may come or be mended at any time. `isStrict`: Whether a list that
-    /// cannot be read as one is an error.
+    /// No problem prevents startup, since the file may be created or fixed at any time. If `isStrict` is true, an
+    /// unparsable list is an error instead of a warning.
     static func problems(ofBackends path: String, isStrict: Bool) -> [FileProblem] {
         let file = BackendFile(path: path)
         switch file.answer {
@@ -15,7 +15,7 @@ extension Node {
             return [FileProblem("\(path): \(reason), so the pool gets no backends from it", isWarning: true)]
         case .failed(let reason) where file.isMissing:
             return [
-                FileProblem("\(path): \(reason); the pool gets no backends from it until it is there", isWarning: true)
+                FileProblem("\(path): \(reason); the pool gets no backends from it until it exists", isWarning: true)
             ]
         case .failed(let reason):
             return [FileProblem(reason.hasPrefix(path) ? reason : "\(path): \(reason)", isWarning: !isStrict)]

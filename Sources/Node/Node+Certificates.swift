@@ -10,7 +10,7 @@ import Proxy
 import ServiceLifecycle
 
 extension Node {
-    /// Makes the service that has certificates ordered, and shares them where private keys are safe on their way.
+    /// Creates the ACME certificate manager, which shares certificates only if cluster traffic is encrypted.
     static func makeCertificates(
         _ part: ClusterPart,
         _ proxy: ProxyServer,
@@ -21,7 +21,7 @@ extension Node {
         let logger = part.logger
         let security = part.configuration.cluster?.security
         if case .insecure? = security, part.configuration.certificates != nil {
-            logger.error("an insecure cluster hands out no private keys, so this node orders certificates by itself")
+            logger.error("an insecure cluster does not share private keys, so this node orders its own certificates")
         }
         let isShared = if case .keyFile? = security { true } else { false }
         return CertificateKeeper(
@@ -37,7 +37,7 @@ extension Node {
         )
     }
 
-    /// An operator wants a new certificate for a name.
+    /// Forces the renewal of a name's certificate.
     static func renew(_ name: String, _ certificates: CertificateKeeper) async -> CommandOutcome {
         await certificates.renew(name)
             ? .done : .missing("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
@@ -48,9 +48,9 @@ extension Readiness: CertificateReadiness {}
 
 extension ClusterService: CertificatePeers {}
 
-/// Has certificates ordered while the node runs, by the configuration in force.
+/// Keeps the certificate manager in sync with the active configuration.
 struct CertificateService: Service {
-    /// Between two checks of the configuration, and of certificates' files, which take precedence over orders.
+    /// The interval for checking the configuration and the certificate files, which take precedence over ACME.
     private static let interval = Duration.seconds(1)
 
     let keeper: CertificateKeeper
@@ -67,7 +67,7 @@ struct CertificateService: Service {
 }
 
 extension CertificateReport {
-    /// What operators are told of a name.
+    /// Converts a certificate status to its admin API form.
     init(_ status: CertificateStatus) {
         let now = Int(WallClock.milliseconds / 1_000)
         self.init(
@@ -83,7 +83,7 @@ extension CertificateReport {
     }
 }
 
-/// The metrics of certificates that are ordered; without any there are none.
+/// The metrics of ACME-managed certificates.
 enum CertificateMetrics {
     /// All families, in a fixed order.
     static func families(_ statuses: [CertificateStatus]) -> [MetricFamily] {
@@ -97,13 +97,13 @@ enum CertificateMetrics {
         return [
             family(
                 "apus_certificate_expiry_timestamp_seconds",
-                "Until when an ordered certificate is valid, in seconds since 1970; 0 for one that is missing."
+                "Expiry time of an ACME certificate, in Unix seconds; 0 if there is none."
             ) { $0.notAfter ?? 0 },
             family(
                 "apus_certificate_next_order_timestamp_seconds",
-                "When the next certificate of a name is ordered, in seconds since 1970."
+                "Time of the next ACME order for a name, in Unix seconds."
             ) { $0.nextAt },
-            family("apus_certificate_order_failures", "Orders of a name that failed since its last certificate.") {
+            family("apus_certificate_order_failures", "Failed ACME orders for a name since its last issuance.") {
                 $0.failures
             },
         ]

@@ -4,20 +4,20 @@ import Files
 import Proxy
 import Routing
 
-/// Checks of what a configuration names, which its own module cannot make.
+/// Validation of regexes and referenced files, which the configuration module cannot do itself.
 extension Node {
-    /// What is wrong with a regular expression of a route; nil when it can be used.
+    /// Returns the error in a route's regex, or nil if it is valid.
     package static func validateRegularExpression(_ pattern: String) -> String? {
         RegularExpression.validate(pattern)
     }
 
-    /// What is wrong with a file that a configuration names, such as a certificate; empty when it can be used.
+    /// Validates a file that the configuration references, such as a certificate.
     ///
     /// - Parameters:
-    ///   - file: The file and its use.
-    ///   - isStrict: Whether a certificate that is expired or not yet valid is an error. It is for a check in advance, but not
-    ///     for the start of a node, which has other names to serve.
-    /// - Returns: Each with its remedy.
+    ///   - file: The file and its purpose.
+    ///   - isStrict: Whether an expired or not yet valid certificate is an error. True for a configuration check, and
+    ///     false at startup, where the node still has other names to serve.
+    /// - Returns: The problems found, each with a remedy.
     package static func validateFile(_ file: ConfiguredFile, isStrict: Bool) -> [FileProblem] {
         switch file {
         case .sharedKeys(let path): Self.problems(ofKeys: path)

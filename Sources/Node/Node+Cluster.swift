@@ -13,15 +13,16 @@ import Proxy
 import ServiceLifecycle
 
 extension Node {
-    /// The settings that a node's part in the cluster is made from.
+    /// The node's identity, configuration and shared dependencies, from which its cluster services are built.
     struct ClusterPart {
         var configuration: Configuration
         var name: String
-        /// Its number among the instances of its host.
+        /// The node's instance number on its host.
         var instance: Int?
-        /// For what operators can act on.
         var logger: Logger
-        /// Answers members that ask for the objects of Kubernetes; nil without any.
+        /// Serves Kubernetes objects to other members.
+        ///
+        /// Nil if Kubernetes is not configured.
         let ingresses: IngressController?
         let questions: MemberQuestions
 
@@ -32,19 +33,21 @@ extension Node {
         }
     }
 
-    /// Makes the node's part in the cluster; a node without the configuration's section is a cluster of one.
+    /// Creates the cluster service.
+    ///
+    /// Without a `cluster` section, the node is a cluster of one.
     ///
     /// - Parameters:
-    ///   - part: The settings.
-    ///   - proxy: Gets what the members report.
-    ///   - discovery: Gets the backends that operators add and remove, and asks members about names.
-    ///   - readiness: Waits for the cluster.
-    ///   - observer: Answers members that ask for this node's numbers.
+    ///   - part: The node's identity and configuration.
+    ///   - proxy: Receives the members' reports.
+    ///   - discovery: Receives added and removed backends, and queries members for names.
+    ///   - readiness: Is notified when the node has joined.
+    ///   - observer: Handles members' queries for this node's statistics.
     ///   - certificates: Shares certificates with the members.
-    ///   - review: Hears which backends the members have.
+    ///   - review: Tracks which backends the members report.
     ///   - eventLoop: The control loop.
-    /// - Returns: The service, not running yet.
-    /// - Throws: What is wrong with an address or the key file.
+    /// - Returns: The service, not yet running.
+    /// - Throws: If an address or the key file is invalid.
     static func makeCluster(
         _ part: ClusterPart,
         proxy: ProxyServer,
@@ -135,12 +138,12 @@ extension Node {
         return settings
     }
 
-    /// Keeps up to date what the node tells a cluster of itself.
+    /// Creates the service that publishes the node's readiness to the cluster.
     static func factsService(_ part: ClusterPart, _ cluster: ClusterService, _ readiness: Readiness) -> any Service {
         FactsService(cluster: cluster, readiness: readiness, facts: self.facts(part))
     }
 
-    /// What the node says of itself before it is ready.
+    /// The metadata that the node advertises before it is ready.
     static func facts(_ part: ClusterPart) -> NodeFacts {
         NodeFacts(
             host: part.configuration.node.host ?? self.hostName(),
@@ -164,7 +167,7 @@ extension Endpoint {
 }
 
 extension Configuration.Cluster.Security {
-    /// The section's security as the cluster's service takes it.
+    /// The equivalent security setting of the cluster service.
     fileprivate var settings: ClusterSettings.Security {
         switch self {
         case .keyFile(let path): .keyFile(path)
@@ -184,7 +187,7 @@ extension CertificateKeeper {
 }
 
 extension ClusterService {
-    /// Reads the key file anew; the returned function puts its keys in force.
+    /// Reads the key file again, and returns a closure that activates its keys.
     func readKeysToUse() throws -> @Sendable () -> Void {
         let ring = try self.readKeys()
         return { if let ring { self.replaceKeys(ring) } }

@@ -3,7 +3,7 @@ import Control
 import Gossip
 
 extension Node {
-    /// Has the cluster forget a member that will not come back, as an operator says.
+    /// Removes a permanently gone member from the cluster's member list.
     static func forget(_ name: String, cluster: ClusterService?) async -> CommandOutcome {
         guard let cluster else { return .conflict("this node has no cluster, and no members to forget") }
         let shown = name.prefix(64)
@@ -12,19 +12,19 @@ extension Node {
         case .unknown: return .missing("no member is named \(shown); apus members lists them")
         case .living(let state):
             return .conflict(
-                "\(shown) is \(state.name): only a member that is dead or has left can be forgotten; end its process first"
+                "\(shown) is \(state.name): only a member that is dead or has left can be forgotten; stop its process first"
             )
         case .own:
             return .conflict(
-                "\(shown) is the node that was asked: end its process, and ask another member to forget it"
+                "\(shown) is this node: stop its process, then run the command on another member"
             )
-        case .unavailable: return .unavailable("the node takes no part in the cluster now; ask another member")
+        case .unavailable: return .unavailable("this node is not currently in the cluster; use another member")
         }
     }
 }
 
 extension PathsReport {
-    /// What the admin API tells of the paths between members.
+    /// Converts the result of a connectivity check to its admin API form.
     init(_ findings: PathFindings) {
         self.init(
             members: findings.members.map { member in

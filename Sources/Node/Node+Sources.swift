@@ -11,7 +11,7 @@ import Proxy
 import Statistics
 
 extension Node {
-    /// The functions by which the endpoints get reports and carry out commands.
+    /// Creates the handlers through which admin endpoints get reports and execute commands.
     static func sources(
         _ part: ClusterPart,
         _ parts: NodeParts,
@@ -79,13 +79,13 @@ extension Node {
 }
 
 extension Node {
-    /// An operator takes the node out of use, or back.
+    /// Drains or undrains the node on an operator's command.
     private static func drain(_ isDraining: Bool, _ readiness: Readiness) -> CommandOutcome {
         readiness.operatorDrains(isDraining)
         return .done
     }
 
-    /// The report of the data plane, with what only others know.
+    /// Returns the data plane's report, extended with readiness, log and discovery state.
     private static func report(
         _ proxy: ProxyServer,
         _ discovery: Discovery,
@@ -101,7 +101,7 @@ extension Node {
         return report
     }
 
-    /// Carries out an operator's decision about a backend, or takes one back.
+    /// Sets or clears a backend override.
     private static func decide(
         _ command: BackendCommand,
         proxy: ProxyServer,
@@ -109,10 +109,10 @@ extension Node {
         cluster: ClusterService
     ) async -> CommandOutcome {
         let (subject, value) = (command.subject, command.value)
-        // A decision about an entry with several addresses holds for all of them.
+        // An override of an entry with several addresses applies to all of them.
         let backends = await proxy.report(ofBackend: command.backend, in: command.pool)
         var isKnown = backends?.isEmpty == false
-        // What was decided about a backend that has gone since can be taken back all the same.
+        // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
             isKnown = await cluster.decisions().contains { $0.subject == subject }
         }
@@ -126,14 +126,14 @@ extension Node {
         let origin = discovery.origin(of: command.backend, in: command.pool)
         let expiry = command.expiry(now: WallClock.milliseconds, origin: origin)
         guard await cluster.decide(subject, value: value, expiry: expiry) else {
-            return .unavailable("the node is starting or ending, or has too many decisions")
+            return .unavailable("the node is starting or shutting down, or has too many overrides")
         }
         return await cluster.whenKept(.override).map { .notKept($0) } ?? .done
     }
 }
 
 extension StatusReport {
-    /// What the admin API tells of this node.
+    /// Builds this node's status for the admin API.
     fileprivate init(
         name: String,
         instance: Int?,
@@ -159,7 +159,7 @@ extension StatusReport {
 }
 
 extension MemberReport {
-    /// The only member there is: a node without a cluster.
+    /// The member report of a standalone node.
     fileprivate static func alone(name: String, instance: Int?, readiness: Readiness, inFlight: Int) -> MemberReport {
         MemberReport(
             name: name,

@@ -8,7 +8,7 @@ import NIOConcurrencyHelpers
 import Proxy
 
 extension Node {
-    /// Where the keys of sticky cookies come from: a pool's `key_file`, else the node's.
+    /// Returns the source of sticky cookie keys: a pool's `key_file`, or else the node's keys.
     static func stickyKeys(beside shared: @escaping QUICShared.KeySource) -> StickyKeys {
         { configuration in
             var keys: [String: KeyRing] = [:]
@@ -20,8 +20,10 @@ extension Node {
         }
     }
 
-    /// Where the keys come from that clients' cookies and connections depend on: the cluster's file, else one that this node makes
-    /// in its state directory, so that they are good after a restart; instances that share the directory share it.
+    /// Returns the source of the keys for client cookies and QUIC connections.
+    ///
+    /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
+    /// a restart. Instances that share the directory share the file.
     static func sharedKeys(logger: Logger) -> QUICShared.KeySource {
         let made = NIOLockedValueBox<KeyRing?>(nil)
         return { configuration in
@@ -30,7 +32,7 @@ extension Node {
         }
     }
 
-    /// What is wrong with a file of keys that nodes share.
+    /// Validates a shared key file.
     static func problems(ofKeys path: String) -> [FileProblem] {
         do throws(KeyFileError) {
             _ = try KeyFile.read(at: path)
@@ -39,12 +41,13 @@ extension Node {
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return [] }
-        return [FileProblem("\(path): everybody may read these keys; chmod o-r it", isWarning: true)]
+        return [FileProblem("\(path): the key file is world-readable; run chmod o-r on it", isWarning: true)]
     }
 
-    /// What is wrong with the keys of a cluster.
+    /// Validates the cluster key file.
     ///
-    /// On a host without their folder, such as one where configurations are only written, it is no error that they are missing.
+    /// A missing file is only a warning if its directory is missing too, as on a host where configurations are only
+    /// edited.
     static func problems(ofClusterKeys path: String) -> [FileProblem] {
         let folder = path.lastIndex(of: "/").map { path[..<$0] } ?? ""
         guard access(path, F_OK) != 0, errno == ENOENT, !folder.isEmpty, access(String(folder), F_OK) != 0 else {
@@ -55,7 +58,9 @@ extension Node {
         ]
     }
 
-    /// The keys in the node's state directory; where no file can be made, a key that lives as long as the process.
+    /// Loads or creates the key file in the state directory.
+    ///
+    /// Falls back to an in-memory key if that fails.
     private static func ownKeys(
         _ configuration: Configuration,
         made: NIOLockedValueBox<KeyRing?>,
@@ -66,11 +71,11 @@ extension Node {
         do {
             return try KeyFile.readOrMake(at: path, using: &generator)
         } catch {
-            // A file that is there but holds no key is for an operator to correct.
+            // An existing file without a valid key must be fixed by the operator.
             guard error.isUnusable else { throw error }
             if let ring = made.withLockedValue({ $0 }) { return ring }
             let reasons: Logger.Metadata = ["reason": "\(error)"]
-            logger.warning("the key of sticky cookies is not kept: sessions end at a restart", metadata: reasons)
+            logger.warning("cannot persist the sticky cookie key: sessions end on restart", metadata: reasons)
             let text = "\(ClusterKey.newText(using: &generator))\n"
             let ring = try KeyFile.read(Array(text.utf8), file: path)
             made.withLockedValue { $0 = ring }
@@ -80,7 +85,7 @@ extension Node {
 }
 
 extension KeyFileError {
-    /// Whether the file cannot be read, or be made where there is none.
+    /// Whether the file could not be read or created.
     fileprivate var isUnusable: Bool {
         self.faults.contains { fault in
             switch fault.problem {

@@ -13,7 +13,7 @@ import ServiceLifecycle
 import Systemd
 import UnixSignals
 
-/// One node: composes the data plane, the endpoints and their life out of a configuration.
+/// A running Apus node, which builds the data plane, cluster services and endpoints and manages their lifecycle.
 package final class Node: Sendable {
     private let name: String
     private let logger: Logger
@@ -25,7 +25,7 @@ package final class Node: Sendable {
     private let observer: Observer
     private let certificates: CertificateKeeper
     private let clusterServices: [any Service]
-    /// Of a cluster of one without the configuration's section.
+    /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
     private let review: DecisionReview
     private let endpoints: [any Service]
@@ -36,19 +36,19 @@ package final class Node: Sendable {
     private let metrics: MetricsServer?
     private let health: HealthServer?
 
-    /// Builds a node; nothing is opened but the access log.
+    /// Builds a node, opening nothing except the access log.
     ///
     /// - Parameters:
-    ///   - configuration: What to do.
-    ///   - instance: The node's number among those on its host, from 1: the name gets `-N`, and the admin port moves up
-    ///     by N - 1.
-    ///   - logger: Where to log.
-    ///   - lookup: Finds what names of backends stand for; nil for the configured name servers and the system.
-    ///   - first: What containers add to the configuration at first, as ``firstContainers(for:of:)`` finds it.
-    ///   - containers: Tells what they add from then on.
-    ///   - shared: Knows the part that rollouts bring; nil for a node that takes none.
-    ///   - load: Reads the configuration anew for a reload.
-    /// - Throws: What is wrong with an inherited socket, with certificates or keys.
+    ///   - configuration: The initial configuration.
+    ///   - instance: The instance number N on this host, from 1. The name gets the suffix `-N`, and the admin port is
+    ///     offset by N - 1.
+    ///   - logger: The node's logger.
+    ///   - lookup: Resolves backend names. Nil uses the configured name servers and the system resolver.
+    ///   - first: The initial configuration from containers, see ``initialContainers(for:of:)``.
+    ///   - containers: Streams later container changes.
+    ///   - shared: The configuration distributed by rollouts, or nil if the node does not use them.
+    ///   - load: Reads the configuration again for a reload.
+    /// - Throws: If an inherited socket, a certificate or a key is invalid.
     package init(
         configuration: Configuration,
         instance: Int?,
@@ -142,21 +142,21 @@ package final class Node: Sendable {
         )
     }
 
-    /// A node whose configuration came from no file cannot read it anew.
+    /// The default loader, which fails because there is no file to reload.
     @Sendable package static func noFile() throws(BadConfiguration) -> Configuration {
         throw BadConfiguration(["error: this node has no configuration file"])
     }
 
-    /// Runs until SIGTERM or SIGINT and the drain that follows, or until something fails.
+    /// Runs until the drain after SIGTERM or SIGINT completes, or until a service fails.
     ///
-    /// - Parameter handlesSignals: Whether signals end the node; else the surrounding service group does.
-    /// - Throws: Whatever kept a listener or an endpoint from opening.
+    /// - Parameter handlesSignals: Whether signals stop the node. If false, the enclosing service group does.
+    /// - Throws: If a listener or an endpoint cannot be opened.
     package func run(handlesSignals: Bool = true) async throws {
         signal(SIGPIPE, SIG_IGN)
-        // Logs may be rotated before the service for it runs.
+        // Log rotation may be signaled before its service is running.
         if handlesSignals { signal(SIGUSR1, SIG_IGN) }
         do {
-            // Before anything else begins, so that a node that cannot start says no more than why.
+            // Bind first, so that a node that cannot start logs only the reason.
             try await self.proxy.bindListeners()
         } catch {
             await self.end()
@@ -166,13 +166,13 @@ package final class Node: Sendable {
         await self.common.restore()
         if self.clusterServices.isEmpty { await self.cluster.startAlone() }
         if handlesSignals { await SecondInterrupt.watch() }
-        // Shut down in reverse order: the endpoints answer until the data plane is drained.
+        // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
         let signals: [any Service] =
             handlesSignals ? [HangUpService(reload: self.reload), LogRotationService(proxy: self.proxy)] : []
         let clusterServices = self.clusterServices.map { service in
             LaterService(service: service) { try await self.untilEndpointsBound() }
         }
-        // Pods go on moving while the data plane is drained.
+        // Pods keep changing while the data plane drains.
         let ingresses: [any Service] = self.ingresses.map { [$0] } ?? []
         let services =
             signals + self.endpoints + clusterServices + ingresses + self.common.services + [
@@ -211,14 +211,14 @@ package final class Node: Sendable {
         await self.end()
     }
 
-    /// Returns when the addresses of health, admin API and metrics are bound, and throws why one cannot be.
+    /// Waits until the health, admin and metrics servers are bound, and throws if one fails.
     private func untilEndpointsBound() async throws {
         do {
             _ = try await self.health?.boundAddress
             _ = try await self.admin?.boundAddress
             _ = try await self.metrics?.boundAddress
         } catch let error as ControlError where error.reason == .stopped {
-            // The node was told to end meanwhile, or another endpoint failed and ends it.
+            // The node is shutting down, on request or because another endpoint failed.
             try Task.checkCancellation()
         }
     }
@@ -230,7 +230,9 @@ package final class Node: Sendable {
         try? await self.controlGroup.shutdownGracefully()
     }
 
-    /// Reads the configuration anew and applies it, as SIGHUP does; a bad one changes nothing.
+    /// Reloads the configuration, as SIGHUP does.
+    ///
+    /// An invalid configuration changes nothing.
     package func reloadConfiguration() async {
         _ = await self.reload.run()
     }
@@ -249,17 +251,17 @@ package final class Node: Sendable {
         try await self.readiness.untilReady()
     }
 
-    /// Where the admin API answers, with the port that the kernel chose; nil when it is off.
+    /// The bound address of the admin API, or nil if it is disabled.
     package var adminAddress: Endpoint? {
         get async throws { try await self.admin?.boundAddress }
     }
 
-    /// Where `/metrics` alone answers, with the port that the kernel chose; nil without such an address.
+    /// The bound address of the metrics server, or nil if none is configured.
     package var metricsAddress: Endpoint? {
         get async throws { try await self.metrics?.boundAddress }
     }
 
-    /// Where the layer 4 front probes, with the port that the kernel chose; nil when there is no health listener.
+    /// The bound address of the health listener, or nil if none is configured.
     package var healthAddress: Endpoint? {
         get async throws { try await self.health?.boundAddress }
     }
@@ -285,11 +287,11 @@ package final class Node: Sendable {
         )
     }
 
-    /// Warns of sockets that systemd passed for nothing: their clients would wait for ever.
+    /// Warns about unused systemd sockets, whose clients would wait forever.
     private static func warn(ofUnused sockets: [InheritedSocket], by configuration: Configuration, logger: Logger) {
         var used = Set(configuration.listeners.compactMap(\.socket))
         if let socket = configuration.health?.socket { used.insert(socket) }
-        // A port of HTTP/3 has many sockets of one name.
+        // An HTTP/3 port has many sockets with the same name.
         for socket in sockets where used.insert(socket.name).inserted {
             logger.warning("systemd passed a socket that nothing uses", metadata: ["socket": "\(socket.name)"])
         }
@@ -309,10 +311,9 @@ package final class Node: Sendable {
 }
 
 extension Endpoint {
-    /// The admin address of instance N: the port moves up by N - 1, a socket's file gets `-N` before its suffix.
+    /// Returns the address of instance N, whose port is offset by N - 1 or whose socket file name gets `-N`.
     ///
-    /// - Parameter instance: The node's number among those on its host, from 1; nil without one.
-    /// - Returns: Its address.
+    /// Instances are numbered from 1. Instance 1 and nil use the address unchanged.
     package func forInstance(_ instance: Int?) -> Endpoint {
         guard let instance, instance > 1 else { return self }
         switch self {
@@ -325,7 +326,7 @@ extension Endpoint {
     }
 }
 
-/// The health socket that the configuration names was not passed, and there is no address to listen on instead.
+/// Thrown if systemd did not pass the configured health socket and there is no fallback address.
 struct NoHealthSocket: Error, CustomStringConvertible {
     var name: String
 

@@ -4,7 +4,7 @@ import Glibc
 import Logging
 import NIOCore
 
-/// What a configuration has for a node's operators: the admin API, its tokens and the address for metrics.
+/// Builds the admin and metrics servers from the configuration, and holds their tokens.
 struct OperatorPart {
     private let configuration: Configuration
     private let instance: Int?
@@ -12,9 +12,9 @@ struct OperatorPart {
     private let tokens: AdminTokens?
     private let rolloutTokens: AdminTokens?
 
-    /// Reads the tokens, and throws what is wrong with their file.
+    /// Loads the token files, and throws if one is invalid.
     ///
-    /// `instance`: The node's number among those on its host.
+    /// `instance` is the node's instance number on its host.
     init(_ configuration: Configuration, instance: Int?) throws {
         self.configuration = configuration
         self.instance = instance
@@ -22,7 +22,7 @@ struct OperatorPart {
         self.rolloutTokens = try configuration.rollouts?.tokenFile.map { try AdminTokens(path: $0) }
     }
 
-    /// Reads the tokens anew; the returned function calls `use`, and then puts them in force.
+    /// Reads the token files again, and returns a closure that calls `use` and then activates the tokens.
     func readTokens(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
         let (useTokens, useRolloutTokens) = (try self.tokens?.readAnew(), try self.rolloutTokens?.readAnew())
         return {
@@ -32,7 +32,9 @@ struct OperatorPart {
         }
     }
 
-    /// The admin API, nil when it is off, and what answers `/metrics` alone, nil without an address.
+    /// Creates the admin and metrics servers.
+    ///
+    /// Each is nil if it has no address.
     func servers(
         _ sources: ControlSources,
         _ group: any EventLoopGroup,
@@ -70,6 +72,6 @@ struct OperatorPart {
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return [] }
-        return [FileProblem("\(path): everybody may read these tokens; chmod o-r it", isWarning: true)]
+        return [FileProblem("\(path): the token file is world-readable; run chmod o-r on it", isWarning: true)]
     }
 }

@@ -2,9 +2,9 @@ import ApusConfiguration
 import Gossip
 import Synchronization
 
-/// Passes on, to what finds backends, what operators added to each pool and removed from it.
+/// Forwards operators' backend additions and removals to service discovery.
 final class PoolAdditions: Sendable {
-    /// What was passed on for a pool, and the decisions that it was made from.
+    /// A pool's parsed changes and the overrides they came from.
     private struct Entry {
         var decisions: [Decision]
         var additions: [BackendAddition]
@@ -13,14 +13,14 @@ final class PoolAdditions: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
     private let changed: @Sendable ([String: [BackendAddition]]) -> Void
 
-    /// Calls `changed` with what is added and removed in all pools, whenever something has changed.
+    /// Creates a cache that calls `changed` with the additions and removals of all pools after each change.
     init(changed: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
         self.changed = changed
     }
 
-    /// Applies the decisions in force, sorted by pool.
+    /// Applies the active overrides, which must be sorted by pool.
     ///
-    /// A decision changes one pool: the addresses of the others, of which there may be thousands, are not read anew.
+    /// Only changed pools are parsed again, because the others may have thousands of addresses.
     func apply(_ decisions: [Decision]) {
         let additions: [String: [BackendAddition]]? = self.entries.withLock { entries in
             var next: [String: Entry] = [:]
@@ -46,7 +46,9 @@ final class PoolAdditions: Sendable {
 }
 
 extension BackendAddition {
-    /// A decision for the pool that it is about; nil for an address that only a later release can read.
+    /// Converts a presence override.
+    ///
+    /// Returns nil for an address format from a newer release.
     fileprivate init?(_ decision: Decision) {
         guard let address = try? Endpoint.ofBackend(decision.subject.backend), let value = decision.value else {
             return nil

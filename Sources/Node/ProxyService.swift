@@ -7,27 +7,28 @@ import Proxy
 import ServiceLifecycle
 import Systemd
 
-/// Runs the data plane: opens it, keeps it going, and drains it when the node is told to end.
+/// Starts the data plane, runs its periodic tasks, and drains it at shutdown.
 struct ProxyService: Service {
-    /// Between two heartbeats through all event loops.
+    /// The interval between heartbeats through all event loops.
     private static let heartbeatInterval = Duration.seconds(1)
-    /// Between two lines for `systemctl status`.
+    /// The interval between status updates for `systemctl status`.
     private static let statusInterval = Duration.seconds(5)
-    /// Time that the node asks the service manager for while it ends; it asks again when half of that is over.
+    /// The stop timeout extension requested from systemd during shutdown, renewed after half of it.
     private static let timeAhead = Duration.seconds(10)
-    /// Oldest age of a line of the access log that is not written.
+    /// The maximum time an access log line stays buffered.
     private static let accessLogInterval = Duration.milliseconds(250)
-    /// Between two checks of whether the access log can be written.
+    /// The interval for checking that the access log is writable.
     private static let accessLogReview = Duration.seconds(1)
-    /// Oldest age of a span that has ended and is not sent, as long as the collector takes them.
+    /// The maximum time a finished span stays buffered while the collector is accepting spans.
     private static let spanInterval = Duration.seconds(1)
-    /// Between two checks of certificates' files.
+    /// The interval for checking certificate files.
     private static let certificateInterval = Duration.seconds(2)
-    /// Between two checks of memory and connections.
+    /// The interval for checking memory use and connection counts.
     private static let roomInterval = Duration.seconds(1)
 
-    /// Returns when all addresses but the listeners' are bound: a node that cannot have one ends, and must not take requests
-    /// that it would lose.
+    /// Waits until all non-listener addresses are bound.
+    ///
+    /// A node that fails to bind exits, so it must not accept requests before then.
     let untilBound: @Sendable () async throws -> Void
     let proxy: ProxyServer
     let readiness: Readiness
@@ -58,19 +59,21 @@ struct ProxyService: Service {
             group.addTask { await self.every(Self.certificateInterval, atOnce: true) { await self.proxy.fetchKeys() } }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
-            // The first to end: by graceful shutdown, by cancellation when another service failed, or by its own failure.
+            // Wait for the first task to end: by graceful shutdown, cancellation after another service failed, or an
+            // error.
             try await group.next()
             if !Task.isCancelled { await self.end() }
         }
     }
 
-    /// Accepts as soon as requests can be served, and tells the service manager when the node has started; a pool without a
-    /// usable backend does not keep it from that, though the front is told by `/readyz`.
+    /// Starts accepting once requests can be served, then notifies systemd.
+    ///
+    /// A pool without a usable backend does not block startup. `/readyz` reports it to the layer 4 load balancer.
     private func serve() async throws {
         guard (try? await self.readiness.untilServing()) != nil else { return }
-        // The first request must already be balanced by what the cluster has told, as later ones are.
+        // Apply the cluster's state first, so that it already affects the first request.
         await self.reload.changeBackends()
-        // Lists that were read at the last moment have brought backends that were not checked yet.
+        // Lists loaded just now may have added backends that are not yet health-checked.
         guard (try? await self.readiness.untilServing()) != nil else { return }
         try await self.proxy.beginAccepting()
         self.readiness.listenersOpened()
@@ -85,7 +88,7 @@ struct ProxyService: Service {
         min(self.heartbeatInterval, ServiceManager.watchdogInterval ?? self.heartbeatInterval)
     }
 
-    /// Goes through every event loop, the control loop included; only then the node is alive.
+    /// Records a heartbeat if every event loop, including the control loop, responds.
     private func beat() async {
         guard await self.proxy.isAlive() else { return }
         self.readiness.heartbeat()
@@ -103,7 +106,8 @@ struct ProxyService: Service {
         return "\(self.name): \(state), \(pools.count { $0 }) of \(pools.count) pools up, \(inFlight) in flight"
     }
 
-    /// Ends the node: it becomes unready, accepts connections for the time of the notice, and then waits for the last requests.
+    /// Shuts down gracefully: reports unready, keeps accepting for the notice period, then waits for in-flight
+    /// requests.
     private func end() async {
         let drain = self.reload.drain
         self.readiness.drainBegan()

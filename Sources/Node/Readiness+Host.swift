@@ -2,9 +2,13 @@ import Backends
 import Control
 import Proxy
 
-/// Whether this node's host should receive traffic: while any of its instances should.
+/// Host readiness.
+///
+/// A host is ready while any of its instances is.
 extension Readiness {
-    /// The answer on the health socket that the instances share; `name` is this node's.
+    /// The report for the health socket that the instances share.
+    ///
+    /// `name` is this node's name.
     func hostReport(of name: String) -> HostReadinessReport {
         HostReadinessReport(
             instance: name,
@@ -13,9 +17,9 @@ extension Readiness {
         )
     }
 
-    /// Waits until this node knows how the other instances are, or is ready itself.
+    /// Waits until this node knows the state of the other instances, or is ready itself.
     ///
-    /// A node that has just begun knows of nobody: it would call a host unready whose other instances serve.
+    /// A newly started node knows no siblings, and would report the host as unready although they are serving.
     func untilInformed() async throws {
         while !self.isInformed { try await Task.sleep(for: .milliseconds(10)) }
     }
@@ -27,7 +31,7 @@ extension Readiness {
 }
 
 extension Sibling {
-    /// Whether the instance counts as ready, and why not.
+    /// The instance's readiness, with the reason if it is not ready.
     var check: ReadinessReport.Check {
         let tenths = Int(self.age / .milliseconds(100))
         if self.isStale { return .init(ok: false, detail: "silent for \(tenths / 10).\(tenths % 10) s") }

@@ -5,33 +5,36 @@ import Kubernetes
 import NIOConcurrencyHelpers
 import Proxy
 
-/// Whether this node should receive traffic, and whether it works at all.
+/// Tracks the node's readiness and liveness.
 final class Readiness: Sendable {
-    /// After this long without first health results or lists of backends the node is ready all the same: it answers 503 honestly, and
-    /// a front that sees no ready node can do no better.
+    /// The time after which the node is ready even without initial health results or backend lists.
+    ///
+    /// It may then respond with 503, but a layer 4 load balancer with no ready node could do no better.
     static let firstResultsDeadline = Duration.seconds(10)
     /// A heartbeat older than this means that an event loop hangs.
     static let heartbeatAgeMax = Duration.seconds(10)
 
     private struct State {
         var areListenersOpen = false
-        /// Whether the service manager was told that the node has started.
+        /// Whether systemd has been notified of startup.
         var isStartTold = false
         var isDraining = false
         var isDrainedByOperator = false
         /// Whether the cluster's state was pulled.
         var isJoined = false
-        /// Whether no member answers that could send that state.
+        /// Whether no member responds from which the state could be pulled.
         var isSilent = false
-        /// The name by which the cluster knows this node, where another node has its own; nil otherwise.
+        /// The node's replacement name after a name conflict, if any.
         var otherName: String?
-        /// Whether this node has the certificates that others have.
+        /// Whether this node has synced certificates from the other members.
         var areCertificatesKnown = false
-        /// Names that have none yet; nil where none are ordered.
+        /// The names without a certificate yet, or nil if ACME is not used.
         var pendingNames: [String]?
         /// Names whose last order failed.
         var failingNames: [String] = []
-        /// Whether the node has once served what rollouts say; nil where its host takes none.
+        /// Whether the node has ever served the rolled-out configuration.
+        ///
+        /// Nil if its host does not use rollouts.
         var shared: ReadinessReport.Check?
         /// When the listeners were bound; nil before.
         var bound: ContinuousClock.Instant?
@@ -39,19 +42,20 @@ final class Readiness: Sendable {
     }
 
     private let proxy: ProxyServer
-    /// After this long without the cluster's state the node serves all the same, by the decisions that it kept; nil without a
-    /// cluster.
+    /// How long to wait for the cluster's state before serving with persisted overrides.
+    ///
+    /// Nil on a standalone node.
     private let joinTimeout: Duration?
     private let unreadLists: @Sendable () -> [String]?
     private let ingresses: IngressController?
     private let state = NIOLockedValueBox(State())
 
-    /// A node that is not ready yet.
+    /// Creates the state of a node that is not ready yet.
     ///
     /// - Parameters:
     ///   - proxy: The data plane.
-    ///   - part: Says whether it waits for the cluster's state and for the objects of Kubernetes, too.
-    ///   - unreadLists: The lists of backends that were never read; nil when pools need none.
+    ///   - part: Determines whether to wait for the cluster's state and for Kubernetes objects.
+    ///   - unreadLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
     init(proxy: ProxyServer, _ part: Node.ClusterPart, unreadLists: @escaping @Sendable () -> [String]?) {
         self.ingresses = part.ingresses
         self.proxy = proxy
@@ -59,37 +63,39 @@ final class Readiness: Sendable {
         self.unreadLists = unreadLists
     }
 
-    /// The cluster's state was pulled, or there is nobody to pull it from.
+    /// Records that the cluster's state was pulled, or that there is no member to pull it from.
     func clusterJoined() {
         self.state.withLockedValue { $0.isJoined = true }
     }
 
-    /// Nobody answers who could tell the cluster's state, so there is nothing to wait for.
+    /// Records that no member responds, so the node stops waiting for the cluster's state.
     func clusterIsSilent() {
         self.state.withLockedValue { $0.isSilent = true }
     }
 
-    /// Another node has this node's name, so the cluster knows this one under another.
+    /// Records the name that this node took after a name conflict.
     func renamed(_ name: String) {
         self.state.withLockedValue { $0.otherName = name }
     }
 
-    /// This node has the certificates that the members have.
+    /// Records that certificates have been synced from the other members.
     func certificatesKnown() {
         self.state.withLockedValue { $0.areCertificatesKnown = true }
     }
 
-    /// These names have no certificate yet, nil where none are ordered; and the last order of those has failed.
+    /// Records the names without a certificate (nil if ACME is not used) and those whose last order failed.
     func certificatesPending(_ names: [String]?, failing: [String]) {
         self.state.withLockedValue { ($0.pendingNames, $0.failingNames) = (names, failing) }
     }
 
-    /// The node serves what rollouts say, or does not; once it has, it stays ready with what it has.
+    /// Records whether the node serves the rolled-out configuration.
+    ///
+    /// Once it has, this check keeps passing.
     func sharedConfiguration(isServed: Bool, _ detail: String) {
         self.state.withLockedValue { $0.shared = .init(ok: isServed || $0.shared?.ok == true, detail: detail) }
     }
 
-    /// All listeners are bound; nobody accepts yet.
+    /// Records that all listeners are bound but not yet accepting.
     func listenersBound() {
         self.state.withLockedValue {
             $0.bound = .now
@@ -106,31 +112,30 @@ final class Readiness: Sendable {
         self.state.withLockedValue { $0.isDraining = true }
     }
 
-    /// An operator drains this node, or takes that back.
+    /// Drains or undrains the node on an operator's command.
     func operatorDrains(_ isDraining: Bool) {
         self.state.withLockedValue { $0.isDrainedByOperator = isDraining }
     }
 
-    /// Every event loop has answered.
+    /// Records that every event loop has responded.
     func heartbeat() {
         self.state.withLockedValue { $0.heartbeat = .now }
     }
 
-    /// Whether the node shuts down, or an operator drains it.
+    /// Whether the node is shutting down or drained by an operator.
     var isDraining: Bool { self.state.withLockedValue { $0.isDraining || $0.isDrainedByOperator } }
 
     /// The other instances of this host as the cluster knows them.
     var siblings: [Sibling] { self.proxy.cluster.siblings }
 
-    /// Whether the node shuts down.
     var isEnding: Bool { self.state.withLockedValue { $0.isDraining } }
 
-    /// Whether every event loop answered lately.
+    /// Whether every event loop has responded recently.
     var isLive: Bool {
         self.state.withLockedValue { $0.bound == nil || .now - $0.heartbeat < Self.heartbeatAgeMax }
     }
 
-    /// Every check by name.
+    /// The current results of all readiness checks.
     var report: ReadinessReport {
         let state = self.state.withLockedValue { $0 }
         let unchecked = self.proxy.uncheckedCount
@@ -146,7 +151,7 @@ final class Readiness: Sendable {
             ),
             "health_results": .init(
                 ok: unchecked == 0 || isDeadlineOver,
-                detail: unchecked == 0 ? "all in" : "\(unchecked) backends not checked yet"
+                detail: unchecked == 0 ? "complete" : "\(unchecked) backends not checked yet"
             ),
             "draining": .init(
                 ok: !state.isDraining && !state.isDrainedByOperator,
@@ -164,14 +169,15 @@ final class Readiness: Sendable {
                 detail: unread.isEmpty ? "read" : "never read: \(Self.list(unread))"
             )
         }
-        // It has no deadline: a node without routes would answer 404, which no front takes for a failure.
+        // No deadline here: a node without routes would respond with 404, which load balancers do not treat as a
+        // failure.
         checks["kubernetes"] = self.ingresses.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
         checks["rollout"] = state.shared
         if self.joinTimeout != nil {
             // A node that loses the cluster later stays ready, and so does one that never finds it.
             checks["cluster"] = .init(
                 ok: self.knowsDecisions(state),
-                detail: state.isJoined ? "joined" : "no member has answered yet"
+                detail: state.isJoined ? "joined" : "no member has responded yet"
             )
             checks["name"] = .init(
                 ok: true,
@@ -181,7 +187,7 @@ final class Readiness: Sendable {
         }
         if let pending = state.pendingNames {
             let failing = state.failingNames.isEmpty ? "" : "; the last order failed: \(Self.list(state.failingNames))"
-            let detail = (pending.isEmpty ? "all there" : "pending: \(Self.list(pending))") + failing
+            let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.list(pending))") + failing
             checks["certificates"] = .init(ok: self.knowsCertificates(state), detail: detail)
         }
         return ReadinessReport(checks: checks)
@@ -191,13 +197,15 @@ final class Readiness: Sendable {
         names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
     }
 
-    /// Whether the certificates are here that the members have; one that nobody has does not make a node unready.
+    /// Whether certificates have been synced from the members.
+    ///
+    /// One that no member has does not block readiness.
     private func knowsCertificates(_ state: State) -> Bool {
         state.pendingNames == nil || state.areCertificatesKnown
             || Self.isOver(self.joinTimeout ?? .zero, since: state.bound)
     }
 
-    /// Whether the cluster's decisions are in force, as far as somebody living can tell them.
+    /// Whether the cluster's overrides have been applied, or waiting for them is over.
     private func knowsDecisions(_ state: State) -> Bool {
         guard let joinTimeout = self.joinTimeout else { return true }
         return state.isJoined || state.isSilent || Self.isOver(joinTimeout, since: state.bound)
@@ -207,10 +215,10 @@ final class Readiness: Sendable {
         begin.map { .now - $0 > time } ?? false
     }
 
-    /// Waits until requests can be served, or the deadlines for that have passed.
+    /// Waits until requests can be served, or the startup deadlines have passed.
     ///
-    /// A node that accepted earlier would answer 503, while clients can wait in the kernel's queue, and siblings on the same
-    /// socket can serve them.
+    /// Accepting earlier would produce 503s, whereas clients can wait in the listen backlog or be served by other
+    /// instances on the same socket.
     func untilServing() async throws {
         while true {
             let state = self.state.withLockedValue { $0 }
@@ -226,26 +234,25 @@ final class Readiness: Sendable {
         while !self.report.isStarted { try await Task.sleep(for: .milliseconds(10)) }
     }
 
-    /// The service manager knows that the node has started.
+    /// Records that systemd has been notified of startup.
     func startTold() {
         self.state.withLockedValue { $0.isStartTold = true }
     }
 
-    /// Waits until the service manager knows that the node has started, or until the node ends.
+    /// Waits until systemd has been notified of startup, or until shutdown begins.
     func untilStartToldOrEnding() async {
         while self.state.withLockedValue({ !$0.isDraining && !$0.isStartTold }) {
             guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
         }
     }
 
-    /// Waits until the node is ready.
     func untilReady() async throws {
         while !self.report.ready { try await Task.sleep(for: .milliseconds(10)) }
     }
 }
 
 extension ReadinessReport {
-    /// Whether all is done that a start takes.
+    /// Whether all startup checks pass.
     fileprivate var isStarted: Bool {
         ["configuration", "listeners", "health_results", "backend_lists", "cluster"].allSatisfy {
             self.checks[$0]?.ok ?? true

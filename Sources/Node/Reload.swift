@@ -9,11 +9,11 @@ import Routing
 import Statistics
 import Systemd
 
-/// Applies a new configuration to the running node, whole or not at all.
+/// Applies a new configuration to the running node atomically.
 final class Reload: Sendable {
-    /// Reasons of a refusal that are logged, at most.
+    /// The maximum number of errors logged for a rejected configuration.
     private static let loggedMax = 100
-    /// A thread of its own for reading configurations: a long one takes time, in which other threads have requests to serve.
+    /// A dedicated thread for parsing, so that a large configuration does not stall threads that serve requests.
     private static let reader = {
         let thread = NIOThreadPool(numberOfThreads: 1)
         thread.start()
@@ -27,17 +27,17 @@ final class Reload: Sendable {
     private let load: @Sendable () throws(BadConfiguration) -> Configuration
     private let readKeys: @Sendable () throws -> @Sendable () -> Void
     private let present: NIOLockedValueBox<JoinedConfiguration>
-    /// What is wrong with what others than the file add, for reports.
+    /// The errors of dynamic sources, shared with the reports.
     private let faults: NIOLockedValueBox<[OriginFault]>
     private let unused = NIOLockedValueBox<UnusedContainers?>(nil)
-    /// By source, why its last change was not applied.
+    /// The reason each source's last change was rejected.
     private let refusals = NIOLockedValueBox<[PartSource: String]>([:])
     private let line = SingleFile()
 
-    /// What a reload works with.
+    /// Creates a reloader.
     ///
-    /// `load`: Reads the configuration anew. `readKeys`: Reads the cluster's keys anew; the returned function puts them in
-    /// force.
+    /// `load` reads the configuration again. `readKeys` reads the cluster's keys again and returns a closure that
+    /// activates them.
     init(
         of proxy: ProxyServer,
         discovery: Discovery,
@@ -59,48 +59,50 @@ final class Reload: Sendable {
         self.report(configuration.faults, known: [])
     }
 
-    /// How the node ends, as of the configuration in force.
+    /// The active shutdown settings.
     var drain: Configuration.Drain { self.present.withLockedValue { $0.file.drain } }
 
-    /// Where certificates come from, as of the configuration in force.
+    /// The active ACME settings.
     var certificates: Certificates? { self.present.withLockedValue { $0.file.certificates } }
 
-    /// Whose containers add to the configuration in force; nil for nobody's.
+    /// The active Docker source, if any.
     var docker: DockerSource? { self.present.withLockedValue { $0.file.docker } }
 
-    /// The configuration in force, as the file has it.
+    /// The active configuration from the file alone.
     var file: Configuration { self.present.withLockedValue { $0.file } }
 
-    /// The configuration in force, with all that is added to the file's.
+    /// The active configuration, merged with all dynamic sources.
     var whole: Configuration { self.present.withLockedValue { $0.whole } }
 
-    /// All that is wrong with what others than the file add.
+    /// All errors of dynamic sources.
     var allFaults: [PartFault] { self.present.withLockedValue { $0.faults } }
 
-    /// Reads the configuration and applies it; whatever is wrong changes nothing, is logged and returned.
+    /// Reloads the configuration.
     ///
-    /// Of several calls at a time each waits for those before it, so that each finds the file as it is after the call.
+    /// Errors change nothing, and are logged and returned.
+    ///
+    /// Concurrent calls are serialized, so each one reads the file after the call was made.
     func run() async -> ReloadOutcome {
-        // Until it has started, the node has not told the service manager that it is ready, and a reload must not. It waits
-        // here and not in the queue of reloads, in which the start has to wait too.
+        // A reload must not report readiness to systemd before startup has. Wait outside the reload queue, because
+        // startup uses that queue too.
         await self.readiness.untilStartToldOrEnding()
         let outcome = await self.line.run { await self.runAlone() } ?? .unavailable("too many reloads are waiting")
         if case .unavailable(let reason) = outcome {
-            self.logger.error("reload refused", metadata: ["reason": "\(reason)"])
+            self.logger.error("reload rejected", metadata: ["reason": "\(reason)"])
         }
         return outcome
     }
 
     private func runAlone() async -> ReloadOutcome {
-        // A node that ends would open listeners again.
-        guard !self.readiness.isEnding else { return .unavailable("the node is ending") }
+        // A reload during shutdown would reopen the listeners.
+        guard !self.readiness.isEnding else { return .unavailable("the node is shutting down") }
         ServiceManager.reloading()
-        // A rotated access log is let go of even if the rest of the reload fails.
+        // Reopen a rotated access log even if the rest of the reload fails.
         self.proxy.reopenAccessLog()
         let outcome: ReloadOutcome
         do {
             if let failure = try await self.apply() {
-                self.logger.error("reloaded, but for a listener", metadata: ["reason": "\(failure)"])
+                self.logger.error("reloaded, except for a listener", metadata: ["reason": "\(failure)"])
                 outcome = .incomplete(["error: a listener is not open: \(failure)"])
             } else {
                 self.logger.notice("reloaded")
@@ -113,33 +115,35 @@ final class Reload: Sendable {
             outcome = .refused(["error: \(error)"])
             self.report(["\(error)"])
         }
-        // Whatever came of it, the reload is over.
+        // Runs on both success and failure.
         CheckedMaps.shared.forget()
         ServiceManager.ready(status: "the last reload \(outcome.summary)")
         return outcome
     }
 
-    /// Finds the backends of the configuration that the node starts with, before anybody needs them.
+    /// Resolves the backends of the active configuration and passes them to the data plane.
     func findBackends() async {
         let found = await self.discovery.apply(self.present.withLockedValue { $0.whole })
         await self.proxy.change(Array(found.pools))
     }
 
-    /// Has the data plane use the backends that were found since; while a reload is under way, that comes first.
+    /// Applies newly discovered backend changes to the data plane, after any reload in progress.
     func changeBackends() async {
-        // When too many callers wait already, the changes are left for the next call.
+        // If the queue is full, the changes are left for the next call.
         _ = await self.line.run { await self.proxy.change(self.discovery.takeChanges()) }
     }
 
     private func report(_ reasons: [String]) {
         self.logger.error(
-            "reload refused; going on with the present configuration",
+            "reload rejected; keeping the current configuration",
             metadata: ["reasons": "\(reasons.count)"]
         )
         for reason in reasons.prefix(Self.loggedMax) { self.logger.error("\(reason)") }
     }
 
-    /// Returns what kept a listener closed, when the rest is in force.
+    /// Loads and applies the configuration.
+    ///
+    /// Returns an error if everything except a listener was applied.
     private func apply() async throws -> (any Error)? {
         let present = self.present.withLockedValue { $0 }
         let next = try await Self.reader.runIfActive { [load = self.load] in present.with(try load()) }
@@ -157,7 +161,9 @@ final class Reload: Sendable {
         return failure
     }
 
-    /// Has the data plane work by another configuration; returns what kept a listener closed, when the rest is in force.
+    /// Switches the data plane to a configuration.
+    ///
+    /// Returns an error if everything except a listener was applied.
     private func serve(_ next: JoinedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
         var failure: (any Error)?
         do {
@@ -165,7 +171,7 @@ final class Reload: Sendable {
         } catch let incomplete as IncompleteReload {
             failure = incomplete.reason
         } catch {
-            // The former pools stay in use, so backends are looked up for these again.
+            // The previous pools stay in use, so point discovery back at them.
             await self.findBackends()
             throw error
         }
@@ -181,7 +187,7 @@ final class Reload: Sendable {
         if next.faults != known { self.report(next.faults, known: Set(known)) }
     }
 
-    /// Keys that changed and cannot be changed in a running node.
+    /// Returns the changed keys that require a restart.
     static func fixedKeys(from old: Configuration, to new: Configuration) -> [String] {
         var keys: [String] = []
         if old.node != new.node { keys.append("node") }
@@ -195,25 +201,25 @@ final class Reload: Sendable {
     }
 }
 
-// MARK: What objects outside of the file add
+// MARK: Dynamic sources
 
-/// What containers add and could not be applied.
+/// A container update that could not be applied.
 private struct UnusedContainers {
     var state: SourceState
     var source: DockerSource
 }
 
 extension Reload {
-    /// Uses what containers add, in place of what they added before; the file is not read.
+    /// Replaces the configuration from containers without reading the file.
     func use(_ containers: SourceState, of source: DockerSource) async {
         await self.readiness.untilStartToldOrEnding()
         while await self.line.run({ await self.useAlone(containers, of: source) }) == nil {
-            // Too many wait already.
+            // The queue is full.
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }
 
-    /// Tries again what could not be applied: a file that the configuration names may have been missing for a moment.
+    /// Retries a failed container update, since a referenced file may have been missing only briefly.
     func useAgain() async {
         guard self.unused.withLockedValue({ $0 }) != nil else { return }
         _ = await self.line.run {
@@ -222,7 +228,9 @@ extension Reload {
         }
     }
 
-    /// Uses what Ingresses add, in place of what they added before; false where that has to be tried again.
+    /// Replaces the configuration from Ingresses.
+    ///
+    /// Returns false if the update must be retried.
     func use(ingresses: SourceState) async -> Bool {
         await self.readiness.untilStartToldOrEnding()
         return await self.line.run { await self.useAlone(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
@@ -233,7 +241,9 @@ extension Reload {
         self.unused.withLockedValue { $0 = isUsed ? nil : UnusedContainers(state: containers, source: source) }
     }
 
-    /// Applies the change of a source; false, with the reason in the log, where all stays as it is.
+    /// Applies a change from one source.
+    ///
+    /// If it is rejected, logs the reason and returns false.
     private func useAlone(
         _ source: PartSource,
         _ change: @escaping @Sendable (JoinedConfiguration) -> JoinedConfiguration

@@ -1,13 +1,13 @@
 import Dispatch
 import Glibc
 
-/// Ends the process at once when somebody presses Ctrl-C again: the first one began an orderly end, which may take as long as
-/// `drain` says.
+/// Exits immediately on a second Ctrl-C, because the graceful shutdown started by the first may take the whole drain
+/// time.
 enum SecondInterrupt {
-    /// The exit status of a program that SIGINT ended, as shells tell it.
+    /// The shell's exit status for a process killed by SIGINT.
     private static let status: CInt = 128 + SIGINT
 
-    /// Counts from now on, and not from whenever a thread is free: the first one must not be missed.
+    /// Starts counting signals before returning, so that the first one is not missed.
     static func watch() async {
         let source = DispatchSource.makeSignalSource(signal: SIGINT)
         var count: UInt = 0

@@ -2,7 +2,7 @@ import Proxy
 import ServiceLifecycle
 import UnixSignals
 
-/// Reloads the configuration on SIGHUP, one time after the other.
+/// Reloads the configuration on each SIGHUP, serially.
 struct HangUpService: Service {
     let reload: Reload
 
@@ -13,7 +13,9 @@ struct HangUpService: Service {
     }
 }
 
-/// Lets go of a rotated access log on SIGUSR1, and leaves the configuration alone: it may be half edited at night.
+/// Reopens the access log on SIGUSR1.
+///
+/// It does not reload the configuration, which may be half-edited when logs rotate.
 struct LogRotationService: Service {
     let proxy: ProxyServer
 

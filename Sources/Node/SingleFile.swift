@@ -1,8 +1,8 @@
 import NIOConcurrencyHelpers
 
-/// Lets callers do something in single file: one after another, in the order in which they came.
+/// Runs async operations one at a time in FIFO order.
 final class SingleFile: Sendable {
-    /// Callers that wait, at most.
+    /// The maximum number of queued callers.
     private static let waitingMax = 64
 
     private struct State {
@@ -12,9 +12,7 @@ final class SingleFile: Sendable {
 
     private let state = NIOLockedValueBox(State())
 
-    /// Does something alone.
-    ///
-    /// - Returns: What `body` returned; nil when too many wait already.
+    /// Runs `body` exclusively and returns its result, or nil if the queue is full.
     func run<Result: Sendable>(_ body: () async -> Result) async -> Result? {
         guard await self.enter() else { return nil }
         defer { self.leave() }

@@ -3,16 +3,17 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 
-/// Asks an engine of containers or an API server, on a thread of its own.
+/// An HTTP client for a container engine or the Kubernetes API server, with a dedicated thread.
 ///
-/// A node has none yet when it asks for the first time, and reading thousands of objects must not hold up its other work.
+/// The node has no event loops yet at the first request, and reading thousands of objects must not stall its other
+/// work.
 final class SourceClient: Sendable {
     private let authorities: String?
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-    /// Nil until the file of the authorities could be read.
+    /// Nil until the CA file has been loaded.
     private let client = NIOLockedValueBox<HTTPClient?>(nil)
 
-    /// `authorities`: A PEM file; nil for the system's.
+    /// Creates a client that trusts the CAs in a PEM file, or the system's CAs if nil.
     init(trusting authorities: String?) { self.authorities = authorities }
 
     deinit { Task { [group] in try? await group.shutdownGracefully() } }

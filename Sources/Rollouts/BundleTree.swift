@@ -1,14 +1,14 @@
-/// Says from whom a node gets a bundle, so that each node gives it to two others and no link carries it more often.
+/// The tree along which a bundle is distributed, so that each node uploads it to at most two others.
 ///
-/// The node at which a rollout began is the root of a binary tree, in which the others follow by their names.
+/// The rollout's originating node is the root of a binary tree, and the others follow in name order.
 package enum BundleTree {
-    /// The nodes above one, the nearest first.
+    /// Returns a node's ancestors, nearest first.
     ///
     /// - Parameters:
-    ///   - name: The node that asks.
-    ///   - origin: Where the rollout began; nil where that node is not there any more.
-    ///   - takers: The living nodes that need the bundle.
-    /// - Returns: Empty for the root.
+    ///   - name: The node that needs the bundle.
+    ///   - origin: The node that started the rollout, or nil if it is gone.
+    ///   - participants: The live nodes that need the bundle.
+    /// - Returns: The ancestors, which are empty for the root.
     package static func sources(for name: String, origin: String?, takers: [String]) -> [String] {
         let root = [origin].compactMap(\.self)
         let nodes = root + Set(takers + [name]).subtracting(root).sorted()

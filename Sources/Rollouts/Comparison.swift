@@ -1,50 +1,57 @@
 import Statistics
 
-/// Compares the nodes that have just taken a configuration with those that have not, and with themselves before.
+/// Compares the canary nodes with the nodes not yet updated, and with their own baseline.
 ///
-/// They are worse when a share of their requests is above what is usual by a margin, and by more than chance explains. The two worst
-/// slices of the time are left out, so that one hiccup decides nothing.
+/// A regression is a rate that exceeds the baseline by a margin and is statistically significant. The two worst time
+/// slices are ignored, so that one spike cannot decide the result.
 struct Comparison {
-    /// A kind of request of which there must not be many more.
+    /// A category of bad requests whose rate must not rise significantly.
     private struct Signal {
         let words: String
-        /// By how much its share may rise.
+        /// The tolerated absolute increase of the rate.
         let margin: Double
-        /// Whether nothing can be said of it without requests to compare with.
+        /// Whether the signal can only be evaluated against control traffic.
         let needsControl: Bool
         let count: (Outcomes) -> Int
     }
 
-    /// Slices after which it can tell; and slices in a row for which backends are down or a node is unwell.
+    /// The minimum number of slices for a verdict.
+    ///
+    /// The next constant limits consecutive slices with backends down or a node unhealthy.
     private static let slicesMin = 4
     private static let troubleMax = 3
-    /// Standard deviations above the limit at which a share is worse: while more requests may come, and when the time is over.
+    /// Thresholds in standard deviations above the limit.
     ///
-    /// Above `doubtful` the watch goes on.
+    /// `worse` fails the canary during observation, and `worseAtLast` once time has run out. Above `doubtful`,
+    /// observation continues.
     private static let deviations = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
 
     let watched: Set<String>
-    /// Milliseconds of a slice.
+    /// The length of a slice in milliseconds.
     private let sliceTime: UInt64
     private var sliceEnd: UInt64
-    /// Of the watched nodes together; the last one is still being filled.
+    /// The canaries' combined outcomes per slice.
+    ///
+    /// The last slice is still open.
     private var slices = [Outcomes()]
     private(set) var total = Outcomes()
-    /// Whether the last call of ``add(_:now:)`` has ended a slice, so that there is something new to judge.
+    /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
     private(set) var hasNewSlice = false
-    /// Of the other nodes, by host.
+    /// The control nodes' outcomes, by host.
     private var others: [String: Outcomes] = [:]
     private var last: [String: Standing]
     private var trouble: (slices: Int, text: String) = (0, "")
 
-    /// `standings`: Of the watched nodes, and of those that are compared with them.
+    /// Starts an analysis from the statuses of the canary and control nodes.
     init(watching watched: Set<String>, _ standings: [String: Standing], for time: UInt64, now: UInt64) {
         (self.watched, last) = (watched, standings)
         sliceTime = min(max(time / 20, 1_000), 5_000)
         sliceEnd = now + sliceTime
     }
 
-    /// Adds what has happened since the last call; returns the name of a watched node that has started anew.
+    /// Adds the outcomes since the last call.
+    ///
+    /// Returns the name of a canary that has restarted, if any.
     mutating func add(_ standings: [String: Standing], now: UInt64) -> String? {
         for (name, standing) in standings {
             guard let former = last.updateValue(standing, forKey: name) else { continue }
@@ -77,9 +84,10 @@ struct Comparison {
         return nil
     }
 
-    /// In what the watched nodes are worse, with figures, and whether they may be so in what more time has to tell.
+    /// Returns the regressions found, and whether the result is still inconclusive.
     ///
-    /// `isDue`: Whether the watch has had its time, so that few slices have to do. `isLast`: Whether it cannot go on.
+    /// `isDue` means that the observation time has elapsed, so fewer slices must suffice. `isLast` means that it cannot
+    /// be extended.
     func judge(isDue: Bool, isLast: Bool) -> (findings: [String], isInDoubt: Bool) {
         if trouble.slices >= Self.troubleMax { return ([trouble.text], false) }
         guard slices.count > Self.slicesMin || isDue else { return ([], true) }
@@ -103,7 +111,7 @@ struct Comparison {
         if !found.isEmpty, !reasons.isEmpty {
             found.append("by reason: " + reasons.map { "\($0.key) \($0.value)" }.joined(separator: ", "))
         }
-        // Requests that do not arrive fail in no count.
+        // Requests that never arrive appear in no failure count, so check for a drop in traffic.
         let expected =
             before.others.requests < 100
             ? 0 : Double(now.others.requests) * Double(before.own.requests) / Double(before.others.requests)
@@ -119,7 +127,7 @@ struct Comparison {
         last.filter { watched.contains($0.key) == isWatched }.reduce(Outcomes()) { $0 + $1.value.before.outcomes }
     }
 
-    /// By how many standard deviations the watched nodes are above the limit for a kind of request.
+    /// The number of standard deviations by which the canaries exceed a signal's limit.
     private func deviation(by signal: Signal, before: (own: Outcomes, others: Outcomes), others: Outcomes) -> Double {
         let control = before.own.requests + others.requests
         guard control >= 50 || !signal.needsControl, signal.count(total) >= 3 else { return -.infinity }
@@ -130,17 +138,17 @@ struct Comparison {
         let limit = usual * 1.25 + signal.margin + 2 * (usual * (1 - usual) / Double(max(1, control))).squareRoot()
         let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
             .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(slices.count > Self.slicesMin ? 2 : 0)
-        // Twice the root of a count of rare events has a standard deviation of one.
+        // Twice the square root of a Poisson count has a standard deviation of one.
         return 2 * (kept.reduce(0) { $0 + $1.found }.squareRoot() - kept.reduce(0) { $0 + $1.allowed }.squareRoot())
     }
 
-    /// A share less one standard deviation, so that a few failures among few requests do not become what is usual.
+    /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
     private static func certainShare(_ signal: Signal, _ all: Outcomes) -> Double {
         let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
         return min(1, root * root / Double(max(1, all.requests)))
     }
 
-    /// Requests that take more than twice as long as nine in ten usually do, and 25 ms at least.
+    /// The signal for requests slower than both twice the baseline's p90 and 25 ms.
     private static func slowness(among controls: [Outcomes]) -> Signal {
         let usual = controls.map { control -> Int in
             var rest = control.durations.reduce(0, +) * 9 / 10

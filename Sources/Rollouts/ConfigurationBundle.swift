@@ -2,10 +2,10 @@ package import ApusConfiguration
 import Cryptography
 package import Statistics
 
-/// A shared configuration with the files that come along: its includes, maps and error pages.
+/// A shared configuration together with its includes, maps and error pages.
 package struct ConfigurationBundle: Packable, Sendable, Equatable {
     package struct File: Packable, Sendable, Equatable {
-        /// Relative to the first file.
+        /// The path relative to the main file.
         package var path = ""
         package var bytes: [UInt8] = []
 
@@ -19,7 +19,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         }
     }
 
-    /// The files that a pattern of `include` stands for.
+    /// The files that an `include` pattern matches.
     private struct Match: Packable, Equatable {
         var pattern = ""
         var paths: [String] = []
@@ -34,32 +34,32 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         package var text: String
     }
 
-    /// Bytes of all files together, and how many there may be.
+    /// The maximum total size in bytes and the maximum number of files.
     package static let limits = (size: 64 << 20, files: 2_000)
-    /// Bytes of a packed bundle at most.
+    /// The maximum size of a packed bundle in bytes.
     package static let packedSizeMax = limits.size + (2 << 20)
 
-    /// The configuration's own file first.
+    /// The files, starting with the main configuration file.
     package private(set) var files: [File] = []
     private var patterns: [Match] = []
 
     package init() {}
 
-    /// Gathers a file and what it names by relative paths.
+    /// Bundles a file and the files that it references by relative path.
     ///
-    /// Its mistakes are left to the nodes, which tell them with their lines.
+    /// Validation is left to the nodes, which report errors with line numbers.
     ///
     /// - Parameters:
-    ///   - path: The file's.
-    ///   - surroundings: Has the files, of any size up to the limit.
-    /// - Throws: What cannot come along.
+    ///   - path: The main file.
+    ///   - environment: Reads files of up to the bundle's size limit.
+    /// - Throws: If a file cannot be bundled.
     package init(path: String, in surroundings: any Surroundings) throws(Fault) {
         let folder = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        // Each with the place that names it, and whether it is a part of the configuration itself.
+        // Each pending file has the location that references it, and whether it is itself configuration.
         var waiting: [(path: String, place: String, isYAML: Bool)] = [(String(path.dropFirst(folder.count)), "", true)]
         while let (written, place, isYAML) = waiting.popLast() {
             guard let name = SharedPart.plain(written) else {
-                throw Fault(text: "\(place)\(written) is outside of the folder of \(path); move it there")
+                throw Fault(text: "\(place)\(written) is outside the directory of \(path); move it there")
             }
             guard !files.contains(where: { $0.path == name }) else { continue }
             if isYAML, !files.isEmpty, name.contains(where: { "*?[".contains($0) }) {
@@ -78,7 +78,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
             guard files.count <= Self.limits.files, files.reduce(0, { $0 + $1.bytes.count }) <= Self.limits.size else {
                 throw Fault(
                     text:
-                        "\(place)\(name) is too much: \(Self.limits.files) files and \(Self.limits.size >> 20) MiB come along"
+                        "\(place)\(name) exceeds the limit of \(Self.limits.files) files and \(Self.limits.size >> 20) MiB"
                 )
             }
             guard isYAML, let document = try? Document.read(files[files.count - 1].bytes, file: name) else { continue }
@@ -95,7 +95,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         Dictionary(patterns.map { ($0.pattern, $0.paths) }) { first, _ in first }
     }
 
-    /// What a packed bundle is known by.
+    /// The content hash that identifies a packed bundle.
     package static func hash(of packed: [UInt8]) -> String {
         SHA256.hash(packed).prefix(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
@@ -107,7 +107,7 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 }
 
 extension Document {
-    /// All texts in a value, each with its line.
+    /// All strings in the value, each with its line number.
     fileprivate var texts: [(text: String, line: Int)] {
         switch value {
         case .text(let text): [(text, line)]
@@ -124,14 +124,14 @@ extension Document {
         }
     }
 
-    /// The files of maps and error pages that a configuration names.
+    /// The map and error page files that the configuration references.
     fileprivate var companions: [(text: String, line: Int)] {
         let listeners = self["listeners"]?.inner ?? []
         let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.inner } ?? [] }
         let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.inner)
         let tables = (self["maps"]?.inner ?? []).flatMap { map in ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
         }
-        // A table that is no text has its entries in the configuration itself.
+        // A table that is not a string has inline entries instead of a file.
         return (pages + tables.filter(\.inner.isEmpty)).flatMap(\.texts)
     }
 }

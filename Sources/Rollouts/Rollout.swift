@@ -1,9 +1,9 @@
 package import Statistics
 
-/// A shared configuration by the number of the rollout that has brought it.
+/// A version of the shared configuration, numbered after the rollout that introduced it.
 package struct Edition: Packable, Sendable, Hashable {
     package var number = 0
-    /// That of its packed bundle.
+    /// The hash of the packed bundle.
     package var hash = ""
 
     package init() {}
@@ -16,22 +16,28 @@ package struct Edition: Packable, Sendable, Hashable {
     }
 }
 
-/// One attempt to give all hosts a configuration, and how far it has come.
+/// One attempt to deploy a revision to all hosts, and its progress.
 package struct Rollout: Packable, Sendable, Equatable {
     package enum State: String, Sendable {
         case running
-        /// All hosts serve it.
+        /// All hosts serve the revision.
         case done
-        /// It could not be judged, and hosts have gone back; a side of a split that has come further decides otherwise.
+        /// The result was inconclusive and hosts rolled back.
+        ///
+        /// After a partition, a side that got further takes precedence.
         case abandoned
-        /// A node has found an error or harm, or an operator has taken it back: no host ever keeps it.
+        /// A node found an error or a regression, or an operator aborted the rollout.
+        ///
+        /// No host keeps the revision.
         case rejected
     }
 
-    /// Hosts that take it at one time.
+    /// A batch of hosts that are updated together.
     package struct Step: Packable, Sendable, Equatable {
         package var hosts: [String] = []
-        /// Milliseconds since 1970, for people alone; 0 before it has begun.
+        /// The start time in Unix milliseconds, for display only.
+        ///
+        /// 0 if the step has not started.
         package var began: UInt64 = 0
 
         package init() {}
@@ -44,11 +50,11 @@ package struct Rollout: Packable, Sendable, Equatable {
         }
     }
 
-    /// What an operator says of it.
+    /// The operator's settings for a rollout.
     package struct Wish: Sendable, Equatable {
-        /// Milliseconds for which the first host is watched at least.
+        /// The minimum time to observe the canary host, in milliseconds.
         package var watch: UInt64 = 60_000
-        /// Requests that it has to get meanwhile.
+        /// The number of requests that the canary must receive.
         package var requests = 500
         package var by = ""
         package var note = ""
@@ -56,21 +62,21 @@ package struct Rollout: Packable, Sendable, Equatable {
         package init() {}
     }
 
-    /// Tells it from another one that has got the same number.
+    /// Distinguishes concurrent rollouts that have the same number.
     package var id: UInt64 = 0
     package var edition = Edition()
-    /// What hosts have served before; nil for their own files alone.
+    /// The revision served before, or nil if hosts served only their local files.
     package var base: Edition?
     package var wish = Wish()
-    /// The node that has got the files first.
+    /// The node to which the bundle was uploaded.
     package var origin = ""
     package var steps: [Step] = []
-    /// How many steps have begun; 0 while the nodes check it.
+    /// The number of steps started, which is 0 during validation.
     package var step = 0
     package var state = State.running
-    /// Why it has not been completed.
+    /// The reasons the rollout failed.
     package var reasons: [String] = []
-    /// Milliseconds since 1970, for people alone.
+    /// Unix milliseconds, for display only.
     package var times: (began: UInt64, ended: UInt64) = (0, 0)
 
     package init() {}
@@ -79,15 +85,17 @@ package struct Rollout: Packable, Sendable, Equatable {
 
     package var hosts: [String] { steps.flatMap(\.hosts) }
 
-    /// What a host has to serve by it.
+    /// The revision that a host should serve at this stage of the rollout.
     package func edition(for host: String) -> Edition? {
         state == .done || state == .running && steps.prefix(step).contains { $0.hosts.contains(host) } ? edition : base
     }
 
-    /// Of two rollouts the higher one holds.
+    /// The precedence between different rollouts.
+    ///
+    /// The higher rank wins.
     var rank: (Int, Int, UInt64) { (edition.number, hosts.count, id) }
 
-    /// Of two accounts of one rollout the higher one holds; no clock has a part in that.
+    /// Orders two copies of the same rollout by progress, without relying on clocks.
     func isFurther(than other: Self) -> Bool {
         func progress(_ one: Self) -> (Int, Int) {
             switch one.state {
@@ -120,29 +128,31 @@ package struct Rollout: Packable, Sendable, Equatable {
     }
 }
 
-/// The last rollouts of a cluster.
+/// A cluster's recent rollouts.
 ///
-/// Nodes that merge their books in any order come to the same one.
+/// Histories converge regardless of the order in which nodes merge them.
 package struct RolloutBook: Packable, Sendable, Equatable {
     package static let countMax = 10
 
-    /// The one that holds first.
+    /// The rollouts by descending rank, so the current one is first.
     package private(set) var rollouts: [Rollout] = []
 
     package init() {}
 
     package var current: Rollout? { rollouts.first }
 
-    /// What the hosts serve that no running rollout has reached.
+    /// The revision served by hosts that no running rollout has reached.
     package var settled: Edition? { current.flatMap { $0.state == .done ? $0.edition : $0.base } }
 
-    /// What they served before that; nil where that is not known.
+    /// The revision before the stable one, if known.
     package var previous: Edition? { rollouts.first { $0.edition == settled }?.base }
 
     /// The hashes of the bundles that nodes keep.
     package var hashes: Set<String> { Set(rollouts.flatMap { [$0.edition, $0.base] }.compactMap { $0?.hash }) }
 
-    /// The edition with a number; of two with one number the one that has held.
+    /// Returns the revision with a number.
+    ///
+    /// If two share the number, returns the one that won.
     package func edition(_ number: Int) -> Edition? {
         (rollouts.map(\.edition) + rollouts.compactMap(\.base)).first { $0.number == number }
     }
@@ -156,7 +166,7 @@ package struct RolloutBook: Packable, Sendable, Equatable {
             if other.isFurther(than: rollouts[index]) { rollouts[index] = other }
         }
         rollouts.sort { $0.rank > $1.rank }
-        // However many have failed since, the one whose configuration is served stays.
+        // Keep the rollout of the served revision, however many have failed since.
         let served = settled
         rollouts = rollouts.enumerated().filter { $0.offset < Self.countMax || $0.element.edition == served }.map(
             \.element

@@ -1,53 +1,62 @@
-/// One node's part in rollouts: what it knows, whom it asks, and as their leader when the next step begins; without I/O.
+/// One node's rollout state machine, which tracks the history and, as leader, advances the steps.
 ///
-/// The first living node by name leads. Others lead too when they do not hear of it, which does no harm, since a rollout only ever
-/// gets further. Times are milliseconds of the node's monotonic clock.
+/// It performs no I/O.
+///
+/// The first live node by name leads. Others also lead if they do not hear from it, which is safe because rollout state
+/// only moves forward. Times are milliseconds on the node's monotonic clock.
 package struct RolloutMachine: Sendable {
     package struct Refusal: Error, Equatable {
         package var text: String
     }
 
-    /// How long nodes have to check a configuration or to load it, how long one may be silent in a step, and a leader.
+    /// The timeouts for validating or loading a revision, for an unresponsive node during a step, and for an
+    /// unresponsive leader.
     private static let patience: (check: UInt64, step: UInt64, leader: UInt64) = (300_000, 20_000, 5_000)
-    /// How many times its time a step is watched where requests are few, or leave a doubt.
+    /// The factor by which observation may be extended if traffic is low or the result is inconclusive.
     private static let watchFactor: UInt64 = 10
 
-    /// The step that this node leads.
+    /// The leader's state for the current step.
     private struct Course {
         let id: UInt64
         let step: Int
         var began: UInt64
-        /// When all nodes of the step were last there, and had taken it.
+        /// The last time at which all of the step's nodes were present and serving the revision.
         var whole: UInt64
         var comparison: Comparison?
     }
 
     package private(set) var book: RolloutBook
-    /// What the rollout waits for, while this node leads it.
+    /// A description of what the rollout is waiting for.
+    ///
+    /// Set only while this node leads.
     package private(set) var progress: String?
     private let host: String
-    /// When a leader before this node has last asked, or the rollout was first heard of.
+    /// The last time that a higher-priority leader made contact, or that a new rollout was seen.
     private var led: UInt64 = 0
     private var course: Course?
 
     package init(host: String, book: RolloutBook, now: UInt64) { (self.host, self.book, led) = (host, book, now) }
 
-    /// What this node has to serve.
+    /// The revision that this node should serve.
     package var wanted: Edition? { book.current?.edition(for: host) }
 
-    /// The rollout that this node's host has a step in, while that runs.
+    /// The running rollout, if it includes this node's host.
     package var running: Rollout? {
         book.current.flatMap { $0.state == .running && $0.hosts.contains(host) ? $0 : nil }
     }
 
-    /// Takes in a member's book; `isLeading`: Whether that leads, and comes before this node.
+    /// Merges a member's history.
+    ///
+    /// `isLeading` is true if that member leads and precedes this node.
     package mutating func hear(_ other: RolloutBook, isLeading: Bool = false, now: UInt64) {
         let former = book.current?.id
         book.merge(other.rollouts)
         if isLeading || book.current?.id != former { led = now }
     }
 
-    /// Whether this node leads; `living`: The hosts of the living nodes by their names, itself included.
+    /// Whether this node should lead.
+    ///
+    /// `living` maps each live node, including this one, to its host.
     package func leads(as name: String, among living: [String: String], now: UInt64) -> Bool {
         guard let hosts = running?.hosts else { return false }
         let before = living.count { $0.key < name && hosts.contains($0.value) }
@@ -56,13 +65,13 @@ package struct RolloutMachine: Sendable {
 
     // MARK: Operators
 
-    /// Begins a rollout to the hosts of the nodes that take part.
+    /// Starts a rollout to the hosts of the participating nodes.
     ///
     /// - Parameters:
-    ///   - draft: With its ID, hash, wish, origin and the time.
-    ///   - standings: Of all living nodes, whose books this node has.
-    ///   - now: The time.
-    /// - Throws: Why none can begin.
+    ///   - draft: The rollout with its ID, hash, options, origin and start time set.
+    ///   - statuses: The statuses of all live nodes, whose histories have been merged.
+    ///   - now: The monotonic time.
+    /// - Throws: If a rollout is already running or no host participates.
     package mutating func begin(_ draft: Rollout, _ standings: [String: Standing], now: UInt64) throws(Refusal) {
         let nodes = standings.values.filter(\.takesPart)
         if let current = book.current, current.state == .running,
@@ -70,22 +79,22 @@ package struct RolloutMachine: Sendable {
         {
             throw Refusal(
                 text:
-                    "rollout \(current.edition.number) by \(current.wish.by) is running; wait for it, or end it by apus rollout back"
+                    "rollout \(current.edition.number) by \(current.wish.by) is running; wait for it, or abort it with apus rollout back"
             )
         }
         guard !nodes.isEmpty else {
-            throw Refusal(text: "no host takes rollouts; write rollout: true into their own files")
+            throw Refusal(text: "no host accepts rollouts; set rollout: true in each host's local file")
         }
         var rollout = draft
         rollout.edition.number = (book.current?.edition.number ?? 0) + 1
         (rollout.base, rollout.steps) = (book.settled, Self.steps(for: nodes))
-        // A host without listeners gets no requests, and harms nobody.
+        // Hosts without listeners get no requests, so there is nothing to observe.
         if !nodes.contains(where: \.listens) { (rollout.wish.watch, rollout.wish.requests) = (0, 0) }
         book.merge([rollout])
         led = now
     }
 
-    /// One host with usual traffic, then one of each further zone, then the others in three parts.
+    /// Plans the steps: one host with median traffic, then one host per remaining zone, then the rest in three batches.
     private static func steps(for nodes: [Standing]) -> [Rollout.Step] {
         let hosts = Dictionary(grouping: nodes, by: \.host)
         func requests(_ host: String) -> Int { hosts[host, default: []].reduce(0) { $0 + $1.before.outcomes.requests } }
@@ -102,7 +111,9 @@ package struct RolloutMachine: Sendable {
         return ([[first], second] + parts).filter { !$0.isEmpty }.map { Rollout.Step($0.sorted()) }
     }
 
-    /// Ends the running rollout, so that hosts go back; false where none runs.
+    /// Aborts the running rollout so that hosts roll back.
+    ///
+    /// Returns false if none is running.
     package mutating func takeBack(by operatorName: String, clock: UInt64) -> Bool {
         guard let current = book.current, current.state == .running else { return false }
         end(current, as: .rejected, ["taken back by \(operatorName)"], clock: clock)
@@ -118,16 +129,16 @@ package struct RolloutMachine: Sendable {
 
     // MARK: Leading
 
-    /// Another node leads.
+    /// Discards the leader state because another node leads.
     package mutating func follow() { (course, progress) = (nil, nil) }
 
-    /// Goes on with the running rollout by what the nodes have just answered.
+    /// Advances the running rollout based on the nodes' latest statuses.
     ///
     /// - Parameters:
-    ///   - standings: By name, this node's included.
+    ///   - statuses: The statuses by node name, including this node's.
     ///   - living: See ``leads(as:among:now:)``.
-    ///   - now: The time.
-    ///   - clock: Milliseconds since 1970, for people.
+    ///   - now: The monotonic time.
+    ///   - clock: The time in Unix milliseconds, for display only.
     package mutating func lead(_ standings: [String: Standing], living: [String: String], now: UInt64, clock: UInt64) {
         guard let rollout = running else { return follow() }
         var course =
@@ -141,7 +152,7 @@ package struct RolloutMachine: Sendable {
         let verdict: Verdict
         if rollout.step == 0 {
             let missing = nodes.filter { standings[$0]?.checked != rollout.id }.sorted()
-            // The others have a moment, so that the operator gets all errors at once.
+            // After the first error, wait briefly for the other nodes, so the operator sees all errors at once.
             let isLate = now - course.began > (errors.isEmpty ? Self.patience.check : Self.patience.leader)
             verdict =
                 if !missing.isEmpty, !isLate {
@@ -174,7 +185,7 @@ package struct RolloutMachine: Sendable {
         case end(Rollout.State, [String])
     }
 
-    /// Each error once, behind the names of the nodes that have it.
+    /// Deduplicates errors, prefixing each with the nodes that reported it.
     private static func errors(of standings: [String: Standing]) -> [String] {
         var (order, names): ([String], [String: [String]]) = ([], [:])
         for (name, standing) in standings.sorted(by: { $0.key < $1.key }) {
@@ -186,12 +197,14 @@ package struct RolloutMachine: Sendable {
         return order.map { "\(listed(names[$0] ?? [])): \($0)" }
     }
 
-    /// The first of some names, and how many more there are.
+    /// Lists the first few names and counts the rest.
     private static func listed(_ names: [String]) -> String {
         names.prefix(6).joined(separator: ", ") + (names.count > 6 ? " and \(names.count - 6) more" : "")
     }
 
-    /// `nodes`: The living ones of the step's hosts.
+    /// Evaluates the current step.
+    ///
+    /// `nodes` are the live nodes on its hosts.
     private static func watch(
         _ rollout: Rollout,
         _ nodes: Set<String>,
@@ -205,12 +218,12 @@ package struct RolloutMachine: Sendable {
         let serving = Set(watched.filter { standings[$0]?.serves == rollout.edition })
         let isWhole = serving == watched && !(isFirst && watched.isEmpty)
         if isWhole { course.whole = now }
-        // A reload with large maps takes its time.
+        // A reload with large maps can be slow.
         let isLoading = course.comparison == nil && !watched.isEmpty && watched.allSatisfy { standings[$0] != nil }
         if !isWhole, now - course.whole <= (isLoading ? patience.check : patience.step) {
             return .wait("waiting for \(hosts)")
         }
-        // A later host that is away gets the configuration when it is back, unless that may be why it is away.
+        // An absent host in a later step catches up when it returns, unless the revision may have caused its absence.
         if !isWhole, isFirst || course.comparison != nil {
             return .end(.abandoned, ["\(hosts) fell silent, or did not take it"])
         }

@@ -1,22 +1,22 @@
 package import Statistics
 
-/// What became of a node's requests: counts since its start, or within some time.
+/// Counts of a node's request outcomes, since startup or within an interval.
 package struct Outcomes: Packable, Sendable, Equatable {
     package var requests = 0
-    /// Those that failed by the node's or a backend's fault.
+    /// Requests that failed because of the node or a backend.
     package var failures = 0
-    /// Those with a status 4xx, and handshakes that failed.
+    /// Requests with a 4xx status, and failed TLS handshakes.
     package var refusals = 0
-    /// Both by status and by reason, for people.
+    /// Failures and rejections by status and by reason, for display.
     package var reasons: [String: Int] = [:]
-    /// Requests by ``Tally/bounds``, and one number more for all above.
+    /// A latency histogram with the buckets of ``Tally/bounds`` plus an overflow bucket.
     package var durations = [Int](repeating: 0, count: Tally.bounds.count + 1)
 
     package init() {}
 
     package static func + (one: Self, other: Self) -> Self { one.combined(with: other, by: &+) }
 
-    /// What was added since an earlier count; counts of a pool that has gone are lost, and count as nothing.
+    /// The increase since an earlier count, clamped to zero because a removed pool's counts are lost.
     package static func - (one: Self, other: Self) -> Self { one.combined(with: other) { max(0, $0 - $1) } }
 
     private func combined(with other: Self, by combine: (Int, Int) -> Int) -> Self {
@@ -52,11 +52,11 @@ package struct Outcomes: Packable, Sendable, Equatable {
     }
 }
 
-/// How a node is doing.
+/// The health indicators of a node that canary analysis compares.
 package struct NodeCondition: Packable, Sendable, Equatable {
     package var outcomes = Outcomes()
     package var backendsDown = 0
-    /// False for a node that is not ready, unless it drains.
+    /// Whether the node is ready or deliberately draining.
     package var isWell = true
 
     package init() {}
@@ -68,27 +68,28 @@ package struct NodeCondition: Packable, Sendable, Equatable {
     }
 }
 
-/// What a node tells others of its part in rollouts.
+/// The rollout status that a node reports to other members.
 package struct Standing: Packable, Sendable, Equatable {
     package var host = ""
     package var zone = ""
-    /// Differs for each process.
+    /// A random per-process value that reveals restarts.
     package var life: UInt64 = 0
-    /// Whether its host has the section `rollout`.
+    /// Whether the host's configuration has a `rollout` section.
     package var takesPart = false
     package var isReady = false
-    /// Whether it has a listener.
     package var listens = false
-    /// Nil for its own file alone.
+    /// Nil if the node serves only its local file.
     package var serves: Edition?
-    /// The ID of the last rollout that it has checked, and what is wrong with that, or with what it has to serve.
+    /// The ID of the last rollout validated.
+    ///
+    /// `errors` holds its errors, or those of the revision that the node should serve.
     package var checked: UInt64 = 0
     package var errors: [String] = []
-    /// With counts since its start.
+    /// The current condition, with counts since startup.
     package var now = NodeCondition()
-    /// With counts of the minutes before the rollout.
+    /// The condition in the minutes before the rollout.
     package var before = NodeCondition()
-    /// What it waits for as the rollout's leader, for people.
+    /// The leader's progress message, for display.
     package var progress: String?
 
     package init() {}

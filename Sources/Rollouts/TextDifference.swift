@@ -1,10 +1,10 @@
-/// How two versions of a file differ, as `diff -u` shows it.
+/// Computes a unified diff, like `diff -u`.
 package enum TextDifference {
     private static let context = 3
-    /// Lines between the first and the last change that are compared one by one, which costs up to their square.
+    /// The maximum number of lines between the first and last change, because the comparison can be quadratic.
     private static let linesMax = 20_000
 
-    /// The lines of the hunks; none for equal texts.
+    /// Returns the lines of all hunks, or none if the files are equal.
     package static func lines(from old: [UInt8], to new: [UInt8]) -> [String] {
         func split(_ bytes: [UInt8]) -> [ArraySlice<UInt8>] {
             bytes.isEmpty
@@ -22,7 +22,7 @@ package enum TextDifference {
             case .insert(let offset, _, _): inserted.insert(head + offset)
             }
         }
-        // Each with the numbers of the lines that come before it.
+        // Each row records how many old and new lines precede it.
         var rows: [(sign: String, text: ArraySlice<UInt8>, old: Int, new: Int)] = []
         var (one, other) = (max(0, head - context), max(0, head - context))
         while one < min(before.count, before.count - tail + context) || inserted.contains(other) {

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("The access log of another configuration")
+@Suite("Reloading the access log")
 struct AccessLogReloadTests {
     private func yaml(_ backend: Backend, _ log: String) -> String {
         """
@@ -21,7 +21,7 @@ struct AccessLogReloadTests {
         }
     }
 
-    @Test("a reload changes place and form, and a request under way has its line where and as it began")
+    @Test("a reload changes path and format, and in-flight requests are logged with the old ones")
     func changes() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -61,7 +61,7 @@ struct AccessLogReloadTests {
         }
     }
 
-    @Test("a log that cannot be opened keeps a configuration from being used, but no node from starting")
+    @Test("an unopenable log fails a reload but not startup")
     func cannotBeOpened() async throws {
         let backend = try Backend.answering()
         let directory = try PrivateDirectory()

@@ -33,7 +33,7 @@ struct AccessLogTests {
         var total_ms: Double
     }
 
-    /// The lines that a node wrote for what `body` did, read after its orderly end.
+    /// Runs `body`, shuts the node down and returns its access log lines.
     private func lines(
         _ backend: Backend,
         listener: String = "",
@@ -64,7 +64,7 @@ struct AccessLogTests {
         }
     }
 
-    @Test("a line tells of its exchange")
+    @Test("a line describes its exchange")
     func line() async throws {
         let whole = Answer.ok("hello", "Date: now")
         let lines = try await lines(.answering(whole)) { node in
@@ -86,7 +86,7 @@ struct AccessLogTests {
         #expect(0 <= sent && sent <= answered && answered <= line.total_ms)
     }
 
-    @Test("a line tells of the client's program, its way, and the request's name")
+    @Test("a line has the user agent, referer and request ID")
     func client() async throws {
         let lines = try await lines(.answering()) { node in
             let client = try node.client()
@@ -101,7 +101,7 @@ struct AccessLogTests {
         #expect(lines.map(\.tls_version) == [nil, nil])
     }
 
-    @Test("a line has the name that the request got on its way, and the version of TLS")
+    @Test("a line has the assigned request ID and the TLS version")
     func nameAndTLS() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -119,7 +119,7 @@ struct AccessLogTests {
         #expect(lines.first?.request_id?.count == 32)
     }
 
-    @Test("a tunnel's line tells of all that went through it")
+    @Test("a tunnel's line counts all transferred bytes")
     func tunnel() async throws {
         let lines = try await lines(try Backend.echoing()) { node in
             for texts in [[], ["hello", "again"]] {
@@ -131,21 +131,21 @@ struct AccessLogTests {
         }.sorted { $0.bytes_in < $1.bytes_in }
         #expect(lines.map(\.status) == [101, 101])
         #expect(lines.allSatisfy { $0.backend == "first" && $0.reason == nil })
-        // A frame has two bytes before its text, and a client's a mask of four.
+        // A WebSocket frame has a two-byte header, plus a four-byte mask from clients.
         #expect(lines.map(\.bytes_in) == [0, 22])
         #expect(lines.last.map { $0.bytes_out - 14 } == lines.first?.bytes_out)
     }
 
     private func untilLogged(_ target: String, in directory: PrivateDirectory) async throws {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
-        // There may be none for a moment, after the one before was renamed.
+        // The file may be briefly missing after rotation.
         while (try? directory.text(of: "access.log").contains("\"\(target)\"")) != true {
             guard ContinuousClock.now < deadline else { throw WireError.hang("waiting for a line about \(target)") }
             try await Task.sleep(for: .milliseconds(5))
         }
     }
 
-    @Test("a reload goes on in a new file where the log was rotated, be the configuration good or bad")
+    @Test("a reload reopens a rotated log, even if the configuration is invalid")
     func rotation() async throws {
         let backend = try Backend.answering()
         let directory = try PrivateDirectory()
@@ -171,7 +171,7 @@ struct AccessLogTests {
         }
     }
 
-    @Test("no line is lost at an orderly end, of many connections on several loops")
+    @Test("graceful shutdown loses no lines from many connections on several loops")
     func noneIsLost() async throws {
         let backend = try Backend.answering()
         let lines = try await lines(backend, threads: 2) { node in
@@ -186,7 +186,7 @@ struct AccessLogTests {
         #expect(Set(lines.compactMap(\.target)) == expected)
     }
 
-    @Test("answers of the node's own carry their error and reason")
+    @Test("local responses are logged with their error and reason")
     func ownAnswers() async throws {
         let backend = try Backend { connection in _ = try connection.request() }
         let routes = "routes: [{match: {path: /known}, pool: main}]"
@@ -218,7 +218,7 @@ struct AccessLogTests {
         #expect(lines.map(\.client) == ["127.0.0.1"])
     }
 
-    @Test("broken exchanges say why")
+    @Test("aborted exchanges are logged with the reason")
     func brokenExchanges() async throws {
         let backend = try Backend { connection in
             guard let request = try connection.head() else { return }
@@ -240,7 +240,7 @@ struct AccessLogTests {
         #expect(lines.last?.bytes_in == 3)
     }
 
-    @Test("a request that was sent again counts its attempts")
+    @Test("a retried request logs its number of attempts")
     func retries() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil {

@@ -3,28 +3,30 @@ import Testing
 
 @testable import Harness
 
-/// Neither side's slowness costs the node's memory.
+/// A slow client or backend must not increase the node's memory use.
 @Suite("Back-pressure", .serialized)
 struct BackPressureTests {
     private static let total = 64 << 20
-    /// What the side that does not read takes.
+    /// The receive buffer of the side that does not read.
     ///
-    /// Much less, and loopback's large segments wait for timers.
+    /// With a much smaller one, loopback's large segments wait for timers.
     private static let receiveBuffer = 1 << 19
-    /// What node and kernel together may hold: socket buffers of both sides, and one read.
+    /// The most that node and kernel may buffer: both sides' socket buffers plus one read.
     private static let bufferedMax = 8 << 20
 
     private static let pieceSize = 1 << 16
     private static let pattern = (0..<pieceSize).map { UInt8(truncatingIfNeeded: $0 &+ ($0 >> 8) &* 7) }
 
-    /// A piece that begins with its number, so that each has its place.
+    /// A numbered chunk, so that reordering is detected.
     private static func piece(at offset: Int) -> [UInt8] {
         var piece = pattern
         withUnsafeBytes(of: offset) { piece.replaceSubrange(0..<8, with: $0) }
         return piece
     }
 
-    /// Sends all bytes; `stalled` is set to what was sent when the other side takes no more for half a second.
+    /// Sends all bytes.
+    ///
+    /// Sets `stalled` to the count sent when the peer accepts nothing for half a second.
     private static func sendAll(_ stream: ByteStream, stalled: Monitor<Int?>) throws {
         var offset = 0
         while offset < total {
@@ -49,7 +51,7 @@ struct BackPressureTests {
         stalled.update { if $0 == nil { $0 = total } }
     }
 
-    /// Reads all bytes; true when each is what and where it should be.
+    /// Reads all bytes and returns whether they are intact and in order.
     private static func receiveAll(_ stream: ByteStream) throws -> Bool {
         var offset = 0
         while offset < total {
@@ -61,7 +63,7 @@ struct BackPressureTests {
         return true
     }
 
-    /// Runs a node before the backend, or two with HTTP/2 in between.
+    /// Runs one node in front of the backend, or two connected by HTTP/2.
     private func withNode(
         before backend: Backend,
         isFramed: Bool,
@@ -72,7 +74,7 @@ struct BackPressureTests {
         try await serve(backend, listener: isStream ? "protocol: tcp" : "protocol: http", body)
     }
 
-    /// What the client does not read.
+    /// The kind of data that the client does not read.
     enum Unanswered: CaseIterable {
         case body
         case tunnel
@@ -82,7 +84,7 @@ struct BackPressureTests {
     }
 
     @Test(
-        "a client that does not read holds its backend up, and gets everything in the end",
+        "a client that stops reading blocks its backend, and eventually gets everything",
         arguments: Unanswered.allCases
     )
     func slowClient(unread: Unanswered) async throws {
@@ -106,10 +108,10 @@ struct BackPressureTests {
         }
     }
 
-    /// What the backend does not read.
+    /// The kind of data that the backend does not read.
     enum Unread: CaseIterable {
         case body
-        /// What comes before the backend has changed the protocol.
+        /// Bytes sent before the backend switches protocols.
         case earlyBytes
         case tunnel
         case framedTunnel
@@ -118,7 +120,7 @@ struct BackPressureTests {
     }
 
     @Test(
-        "a backend that does not read holds its client up, and gets everything in the end",
+        "a backend that stops reading blocks its client, and eventually gets everything",
         arguments: Unread.allCases
     )
     func slowBackend(unread: Unread) async throws {
@@ -162,7 +164,7 @@ struct BackPressureTests {
         return numbers.last.flatMap { Int($0) } ?? 0
     }()
 
-    @Test("a client that pipelines endlessly without reading is held up")
+    @Test("a client that pipelines endlessly without reading is blocked")
     func endlessPipelining() async throws {
         try await serve(.answering(Answer.ok(String(repeating: "x", count: 8_000)))) { node in
             let client = try Client(node.endpoint, receiveBuffer: Self.receiveBuffer)
@@ -171,7 +173,7 @@ struct BackPressureTests {
             let requests = Array(String(repeating: request, count: 100).utf8)
             var sent = 0
             var isHeldUp = false
-            // What the kernel takes for the node is not the node's memory.
+            // The kernel's receive buffer does not count as the node's memory.
             let limit = Self.bufferedMax + Self.receiveBufferMax
             while sent < limit, !isHeldUp {
                 var descriptor = pollfd(fd: client.stream.descriptor, events: Int16(POLLOUT), revents: 0)
@@ -196,7 +198,7 @@ struct BackPressureTests {
         }
     }
 
-    @Test("a client that never reads is given up")
+    @Test("a client that never reads times out")
     func clientStalls() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -214,7 +216,7 @@ struct BackPressureTests {
         }
     }
 
-    @Test("an upload beside a download that the client does not read comes through, and both end whole")
+    @Test("an upload proceeds alongside a stalled download, and both complete")
     func uploadBesideDownload() async throws {
         let stalled = Monitor<Int?>(nil)
         let upload = [UInt8](repeating: 1, count: 60_000)
@@ -240,7 +242,7 @@ struct BackPressureTests {
             try stalled.wait("the end of all room") { $0 != nil }
             let length = ("content-length", "\(upload.count)")
             let stream = try client.begin(FrameClient.request("POST", "/upload", length), isLast: false)
-            // So much that the node wants to grant more, which has to wait behind the download, and is of no use then.
+            // Enough to trigger a window update, which is queued behind the download and so arrives too late to help.
             try client.sendAll(Array(upload.dropLast(1_000)), on: stream)
             try backend.record.wait("most of the upload") { $0.byteCount > upload.count - 1_000 }
             try client.sendAll(Array(upload.suffix(1_000)), on: stream, isLast: true)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Health through the node")
+@Suite("Backend health checks")
 struct BackendHealthTests {
-    /// Answers `/health` and all else with a status that the test changes.
+    /// A backend whose status for `/health` and other paths the test controls.
     private final class Moody: Sendable {
         let status = Monitor(200)
         let backend: Backend
@@ -44,7 +44,7 @@ struct BackendHealthTests {
                 #expect(status == 503 || status == 200)
                 if status == 503 { failures += 1 }
             }
-            // Another event loop decides on it. No further failure is needed.
+            // The ejection happens on another event loop and needs no further failure.
             while try await !node.admin("/v1/pools").text.contains(#""state":"down""#) {
                 try await Task.sleep(for: .milliseconds(5))
             }
@@ -54,7 +54,7 @@ struct BackendHealthTests {
         }
     }
 
-    @Test("four failures and a success eject nobody")
+    @Test("four failures followed by a success cause no ejection")
     func failuresNotInARow() async throws {
         let (moody, other) = (try Moody(), try Moody())
         try await serve(moody.backend, other.backend) { node in
@@ -84,18 +84,18 @@ struct BackendHealthTests {
         }
     }
 
-    @Test("no more than the allowed part of a pool is ejected")
+    @Test("no more than the allowed fraction of a pool is ejected")
     func ejectionLimit() async throws {
         let backends = [try Moody(), try Moody()]
         for moody in backends { moody.status.update { $0 = 504 } }
         try await serve(backends[0].backend, backends[1].backend) { node in
             let client = try node.client()
-            // With everybody failing the client sees the backends' answers, never 503 for want of a backend.
+            // With all backends failing, the client gets their responses, never a 503 for lack of backends.
             for number in 0..<60 { #expect(try client.get("/\(number)").status == 504) }
         }
     }
 
-    @Test("the last backend that takes work is not ejected for good, whoever is taken out first")
+    @Test("the last usable backend does not stay ejected, whether the other is drained before or after")
     func lastOne() async throws {
         for drainsFirst in [true, false] {
             let (bad, drained) = (try Moody(), try Moody())
@@ -147,7 +147,7 @@ struct BackendHealthTests {
             for _ in 0..<4 { #expect(try client.get().status == 200) }
             #expect(moody.traffic == 2)
             moody.status.update { $0 = 500 }
-            // One more than three: a check may have been under way.
+            // Allow for a check that was already in flight.
             try moody.untilChecked(5)
             let before = moody.traffic
             for _ in 0..<10 { #expect(try client.get().status == 200) }
@@ -216,7 +216,7 @@ struct BackendHealthTests {
         }
     }
 
-    @Test("a check of a connection alone sends nothing")
+    @Test("a TCP check sends no data")
     func tcpCheck() async throws {
         let backend = try Backend.answering()
         try await serve(backend, pool: "health_check: {type: tcp, interval: 20ms}") { node in
@@ -227,7 +227,7 @@ struct BackendHealthTests {
         }
     }
 
-    @Test("a check asks with the configured path and host")
+    @Test("a check uses the configured path and host")
     func checkRequest() async throws {
         let backend = try Backend.answering(Answer.status("204 No Content"))
         let check =

@@ -2,10 +2,10 @@ import Testing
 
 @testable import Harness
 
-/// Backends that are kept for when the others of their pool fail.
+/// Backends that are used only when the rest of their pool fails.
 @Suite("Backup backends of a node")
 struct BackupBackendTests {
-    @Test("the first request that finds no other backend gets to the backup, without any check")
+    @Test("the first request that finds no primary backend goes to the backup, without a health check")
     func atOnce() async throws {
         let dead = try Backend.refusing()
         let (spare, last) = (try Backend.answering(Answer.ok("spare")), try Backend.answering())
@@ -23,7 +23,7 @@ struct BackupBackendTests {
         }
     }
 
-    @Test("a backup has no work as long as another backend is up")
+    @Test("a backup gets no traffic while a primary backend is up")
     func standsBack() async throws {
         let (first, spare) = (try Backend.answering(Answer.ok("first")), try Backend.answering(Answer.ok("spare")))
         let yaml = """
@@ -35,7 +35,7 @@ struct BackupBackendTests {
         }
     }
 
-    @Test("a backup whose first check ends before that of the other backend gets no work for it")
+    @Test("a backup gets no traffic just because its first check finishes earlier")
     func atTheStart() async throws {
         let spare = try Backend.answering(Answer.ok("spare"))
         let first = try Backend { connection in

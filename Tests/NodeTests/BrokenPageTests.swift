@@ -3,21 +3,21 @@ import Testing
 
 @testable import Harness
 
-/// One client that asks for a page that always fails takes no backend out of work that is otherwise well.
+/// One client requesting a URL that always fails must not eject an otherwise healthy backend.
 @Suite("Broken pages")
 struct BrokenPageTests {
-    /// What a backend does with `/broken`.
+    /// How a backend fails on `/broken`.
     enum Fault: String, CaseIterable {
         case status500 = "500 No"
         case status501 = "501 No"
         case status502 = "502 No"
         case status503 = "503 No"
         case status504 = "504 No"
-        /// Is silent.
+        /// Never responds.
         case silence
-        /// Is silent in the middle of the answer.
+        /// Stalls in the middle of the response.
         case half
-        /// Answers with what is no HTTP.
+        /// Responds with invalid HTTP.
         case garbage
 
         func answer(_ connection: BackendConnection) throws {
@@ -32,7 +32,7 @@ struct BrokenPageTests {
         }
     }
 
-    /// A backend all of whose pages below `/broken` fail.
+    /// A backend on which every path below `/broken` fails.
     private func backend(_ fault: Fault) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -60,14 +60,14 @@ struct BrokenPageTests {
         """
     }
 
-    /// Asks for a page over a connection of its own, and waits for its end, whatever that is.
+    /// Sends a request on a new connection and waits for any outcome.
     private func ask(_ node: RunningNode, _ path: String, from host: String = "127.0.0.1") throws {
         let client = try Client(node.endpoint, from: .ip(host, port: 0))
         try client.send(Request.get(path, "Connection: close"))
         _ = try? client.stream.readToEnd()
     }
 
-    /// The number of ejections so far, once the control side has heard of all failures.
+    /// The number of ejections, once the control loop has processed all failures.
     private func ejections(_ node: RunningNode, _ backends: [Backend]) async throws -> Int {
         var sum = 0
         for backend in backends {
@@ -76,13 +76,13 @@ struct BrokenPageTests {
         return sum
     }
 
-    /// Waits until one of two backends is ejected; both may not be.
+    /// Waits until one of the two backends is ejected, since both cannot be.
     private func untilEjection(_ node: RunningNode, _ backends: [Backend]) async throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while try await ejections(node, backends) == 0 { try #require(ContinuousClock.now < end) }
     }
 
-    @Test("a client that reloads one ejects nobody, however it fails", arguments: Fault.allCases)
+    @Test("one client reloading a broken page causes no ejection, however it fails", arguments: Fault.allCases)
     func reloads(fault: Fault) async throws {
         let backends = [try backend(fault), try backend(fault)]
         let patience = fault == .silence || fault == .half ? "50ms" : "20s"
@@ -94,7 +94,7 @@ struct BrokenPageTests {
     }
 
     @Test(
-        "nor does one whose requests another backend gets next",
+        "retries of a broken page cause no ejection",
         arguments: ["on: [503]", "on: [503], non_idempotent: true"]
     )
     func retried(retries: String) async throws {
@@ -106,7 +106,7 @@ struct BrokenPageTests {
         }
     }
 
-    @Test("copies of its requests eject nobody either")
+    @Test("mirrored requests for a broken page cause no ejection")
     func mirrored() async throws {
         let shadows = [try backend(.status503), try backend(.status503)]
         let front = try Backend.answering()
@@ -135,8 +135,8 @@ struct BrokenPageTests {
     }
 
     @Test(
-        "502, 503, 504 and answers that do not come eject a backend where many pages fail, other statuses do not",
-        // An answer that has begun well ends a streak.
+        "502, 503, 504 and missing responses on many pages eject a backend, and other statuses do not",
+        // A response with a valid head resets the failure streak.
         arguments: Fault.allCases.filter { $0 != .half }
     )
     func counted(fault: Fault) async throws {
@@ -153,7 +153,7 @@ struct BrokenPageTests {
     }
 
     @Test(
-        "which statuses count, and how long once, is the configuration's",
+        "the counted statuses and the deduplication window are configurable",
         arguments: ["500", "[500, 501]", "\"500-599\""]
     )
     func configured(statuses: String) async throws {
@@ -165,7 +165,7 @@ struct BrokenPageTests {
         }
     }
 
-    @Test("connections that break count always")
+    @Test("broken connections always count as failures")
     func brokenConnections() async throws {
         let good = try Backend.answering()
         let bad = try Backend { connection in _ = try connection.request() }

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("What nodes make of one another's checks")
+@Suite("Shared health check results")
 struct ClusterHealthTests {
-    /// Answers 200, and 404 where nothing is.
+    /// Responds with 200, or with 404 for unknown paths.
     private func backend() throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -22,7 +22,7 @@ struct ClusterHealthTests {
         """
     }
 
-    @Test("a node whose own checks succeed serves, though those of all others ask for the wrong path")
+    @Test("a node whose checks pass keeps serving although all others check a wrong path")
     func wrongPathElsewhere() async throws {
         let backend = try self.backend()
         let up = "apus_backend_up{pool=\"main\",backend=\"b0\"}"
@@ -31,7 +31,7 @@ struct ClusterHealthTests {
                 let node = try await cluster.start(name, pools: self.pools(backend, path: "/missing"))
                 #expect(try node.get().status == 503)
             }
-            // It knows what the others say before it is ready.
+            // The node has the others' health reports before it becomes ready.
             let right = try await cluster.start("right")
             for _ in 0..<20 { #expect(try right.get().status == 200) }
             #expect(try await right.metric(up) == 1)

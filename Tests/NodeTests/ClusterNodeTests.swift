@@ -25,7 +25,7 @@ struct ClusterNodeTests {
         return counts
     }
 
-    /// Waits until exactly one node makes no check while the others make many; gives its place.
+    /// Waits until exactly one node runs no checks while the others run many, and returns its index.
     private func untilOneIsIdle(_ nodes: [RunningNode], _ isWanted: (Int) -> Bool = { _ in true }) async throws -> Int {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -40,7 +40,7 @@ struct ClusterNodeTests {
         }
     }
 
-    @Test("a node that drains checks no more, and the one that had nothing to check takes over")
+    @Test("a draining node stops checking, and the idle node takes over")
     func drainEndsChecks() async throws {
         let backends = [try Backend.answering()]
         let pools = self.pools(backends, "health_check: {interval: 50ms}")
@@ -55,7 +55,7 @@ struct ClusterNodeTests {
             #expect(try await self.untilOneIsIdle(nodes) { $0 != spare } == draining)
             for node in nodes {
                 try await node.untilMembers("one that drains") { $0.count { $0.isDraining && !$0.isReady } == 1 }
-                // It is up all the same, for the one that does not check as well.
+                // The backend is up on all nodes, including the one that does not check it.
                 #expect(try await node.metric("apus_backend_up{pool=\"main\",backend=\"b0\"}") == 1)
                 #expect(try node.get().status == 200)
             }
@@ -64,7 +64,7 @@ struct ClusterNodeTests {
         }
     }
 
-    @Test("a newcomer with a critical pool is ready when it has reached a backend itself, not when others have")
+    @Test("a new node with a critical pool is ready only after it has reached a backend itself")
     func reachCriticalPool() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -89,7 +89,7 @@ struct ClusterNodeTests {
 
     // MARK: Names
 
-    @Test("of two nodes with one name both serve, and the newcomer says what is wrong")
+    @Test("two nodes with the same name both serve, and the newer one reports the conflict")
     func shareName() async throws {
         let backends = [try Backend.answering()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
@@ -129,9 +129,9 @@ struct ClusterNodeTests {
         }
     }
 
-    // MARK: Decisions
+    // MARK: Overrides
 
-    @Test("a decision holds on all nodes, and outlives a restart of all of them")
+    @Test("an override applies on all nodes and survives a full cluster restart")
     func keepDecisions() async throws {
         let backends = [try Backend.answering(), try Backend.answering()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
@@ -143,7 +143,7 @@ struct ClusterNodeTests {
                 await node.beginEnd()
                 try node.untilEnded()
             }
-            // The one at which nobody decided anything comes first.
+            // Start first the node on which no override was made.
             nodes = [try await cluster.start("one")]
             try await nodes[0].until(weight, is: 7)
             nodes.append(try await cluster.start("two"))
@@ -153,7 +153,7 @@ struct ClusterNodeTests {
         }
     }
 
-    @Test("a node without a cluster keeps its decisions across restarts as well")
+    @Test("a standalone node keeps its overrides across restarts")
     func keepAlone() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -191,9 +191,9 @@ struct ClusterNodeTests {
         }
     }
 
-    // MARK: What operators see
+    // MARK: Status and metrics
 
-    @Test("status shows the key that seals, through its rotation, and insecurity")
+    @Test("status shows the active key through a rotation, and insecure mode")
     func keys() async throws {
         let backends = [try Backend.answering()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
@@ -222,7 +222,7 @@ struct ClusterNodeTests {
         }
     }
 
-    @Test("metrics tell of members, traffic and the view's age, in Prometheus' form")
+    @Test("Prometheus metrics report members, gossip traffic and view age")
     func metrics() async throws {
         let backends = [try Backend.answering()]
         try await withCluster(pools: self.pools(backends), stopping: backends) { cluster in
@@ -256,17 +256,17 @@ struct ClusterNodeTests {
                 let labels = "{direction=\"\(direction)\",transport=\"udp\",outcome=\"\(outcome)\"}"
                 let packets = try #require(value("apus_cluster_packets_total\(labels)"))
                 let bytes = try #require(value("apus_cluster_bytes_total\(labels)"))
-                // No packet is empty, and none is larger than any may be.
+                // No packet is empty or exceeds the maximum size.
                 #expect(packets > 0 && bytes > packets * 20 && bytes <= packets * 1_200)
             }
-            // Every fault has a line from the start, so that its growth is seen.
+            // Every error series exists from the start, so that increases are visible.
             for fault in ["foreign", "unknown_key", "bad_seal", "replayed", "oversized", "malformed", "unsealed"] {
                 for transport in ["udp", "tcp"] {
                     let labels = "{direction=\"in\",transport=\"\(transport)\",outcome=\"\(fault)\"}"
                     #expect(value("apus_cluster_packets_total\(labels)") == 0)
                 }
             }
-            // Counters never go back.
+            // Counters never decrease.
             let later = try Exposition(try await one.admin("/metrics").text).families
             for family in families.values where family.type == "counter" {
                 for (series, before) in family.samples {

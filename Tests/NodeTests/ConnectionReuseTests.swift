@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Kept upstream connections")
+@Suite("Upstream keep-alive connections")
 struct ConnectionReuseTests {
-    @Test("requests of all clients share a kept connection")
+    @Test("requests from different clients reuse a pooled connection")
     func reuse() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { (node: RunningNode) async throws in
@@ -15,7 +15,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("with keepalive 0 each connection serves one request and says so")
+    @Test("with keepalive 0, each connection serves one request and announces its close")
     func noKeepalive() async throws {
         let backend = try Backend.answering()
         try await serve(backend, pool: "keepalive: 0") { node in
@@ -27,7 +27,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("a backend that says close gets a new connection, and the client's goes on")
+    @Test("Connection: close from a backend does not close the client's connection")
     func backendSaysClose() async throws {
         let backend = try Backend.answering(Answer.ok("ok", "Connection: close"))
         try await serve(backend) { node in
@@ -40,7 +40,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("an HTTP/1.0 backend's connection is kept only when it says so", arguments: [true, false])
+    @Test("an HTTP/1.0 backend's connection is reused only with keep-alive", arguments: [true, false])
     func backendOfHTTP10(keeps: Bool) async throws {
         let field = keeps ? "Connection: keep-alive\r\n" : ""
         let backend = try Backend.answering("HTTP/1.0 200 OK\r\n\(field)Content-Length: 2\r\n\r\nok")
@@ -51,7 +51,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("a kept connection that its backend has closed is not used")
+    @Test("a pooled connection closed by the backend is not reused")
     func closedWhileIdle() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -62,7 +62,7 @@ struct ConnectionReuseTests {
         try await serve(backend) { node in
             let client = try node.client()
             for number in 0..<3 {
-                // Not even a request that must not be sent twice fails.
+                // Even a non-idempotent request succeeds.
                 #expect(try client.exchange(Request.with("POST", body: "x")).text == "\(number)")
                 try backend.record.wait("the connection's end") { $0.ended.contains(number) }
             }
@@ -78,7 +78,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("no more idle connections are kept than allowed, but for a moment")
+    @Test("idle connections exceed the keepalive limit only briefly")
     func keepaliveLimit() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -93,7 +93,7 @@ struct ConnectionReuseTests {
             try backend.record.wait("all requests") { $0.requests.count == 5 }
             gate.open()
             for client in clients { #expect(try client.response().status == 200) }
-            // The next requests that come all at once find them.
+            // The next burst of requests reuses them.
             for client in clients { try client.send(Request.get()) }
             for client in clients { #expect(try client.response().status == 200) }
             #expect(backend.record.now.connections == 5)
@@ -103,7 +103,7 @@ struct ConnectionReuseTests {
         }
     }
 
-    @Test("where clients take nearly all places, connections are not kept beyond the limit for each of them")
+    @Test("near the connection limit, surplus idle connections are not kept for every client")
     func extraLimit() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -119,13 +119,13 @@ struct ConnectionReuseTests {
             try backend.record.wait("all requests") { $0.requests.count == 5 }
             gate.open()
             for client in clients { #expect(try client.response().status == 200) }
-            // One place is free, so one is kept beyond the two.
+            // One slot is free, so one connection is kept beyond the limit of two.
             try backend.record.wait("the end of the others") { $0.ended.count >= 2 }
             #expect(backend.record.now.connections == 5)
         }
     }
 
-    @Test("many clients at once are all answered")
+    @Test("many concurrent clients all get responses")
     func manyClients() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() { try connection.send(Answer.ok(request.target)) }

@@ -11,7 +11,7 @@ import Testing
         docker: {listener: web}
         """
 
-    /// What a container adds: a pool `app`, and a route for a path.
+    /// A container's configuration: a pool `app` and a route for a path.
     private func container(_ backend: Backend, path: String, pool: String = "") -> String {
         """
         pools: {app: {backends: ["\(backend.address)"]\(pool)}}
@@ -19,7 +19,7 @@ import Testing
         """
     }
 
-    /// Sends requests until one is answered like that.
+    /// Sends requests until one gets the given status.
     private func until(_ status: Int, _ path: String, _ client: Client) async throws {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while try client.exchange(Request.get(path)).status != status {
@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test("what comes and goes is served on connections that stay")
+    @Test("container changes take effect on open connections")
     func changes() async throws {
         let (one, two) = (try Backend.answering(Answer.ok("one")), try Backend.answering(Answer.ok("two")))
         let containers = try ContainerList()
@@ -46,7 +46,7 @@ import Testing
         }
     }
 
-    @Test("another address of a container changes its pool's list, and no route is replaced")
+    @Test("a container's new address updates its pool without replacing routes")
     func moves() async throws {
         let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
         let containers = try ContainerList(["a": container(old, path: "/")])
@@ -65,7 +65,7 @@ import Testing
         }
     }
 
-    @Test("routes for hosts keep their pools while other containers go, and their counts while their numbers stay")
+    @Test("host routes keep their pools as other containers leave, and their counters while their index is unchanged")
     func hosts() async throws {
         let backends = try ["a", "b", "c", "wide"].map { try Backend.answering(Answer.ok($0)) }
         let parts = zip(backends, ["a.test, path_prefix: /own", "b.test", "c.test", "'*.test'"]).map { backend, host in
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    @Test("hundreds of paths of one host are found, in their order and with their counts, while others come and go")
+    @Test("hundreds of paths on one host keep their order and counters as other containers change")
     func manyPaths() async throws {
         let backends = try ["a", "b", "c", "d"].map { try Backend.answering(Answer.ok($0)) }
         let parts = zip(backends, ["/a", "/a/b", "/a/b/c", "/a/b/c/d"]).map { backend, path in
@@ -129,14 +129,14 @@ import Testing
         }
     }
 
-    /// Requests of the first route since the last time that routes were replaced.
+    /// The first route's request count since the routes were last replaced.
     private func routed(by node: RunningNode) async throws -> Int {
         let lines = try await node.admin("/metrics").text.split(separator: "\n")
         let line = lines.first { $0.hasPrefix(#"apus_route_requests_total{listener="web",route="1""#) }
         return line.flatMap { Int($0.split(separator: " ").last ?? "") } ?? 0
     }
 
-    @Test("a new container is served while the first check of another one has no answer")
+    @Test("a new container is served while another's first health check is pending")
     func firstChecks() async throws {
         let (silent, good) = (try Backend { $0.waitForEnd() }, try Backend.answering())
         let unchecked = container(silent, path: "/silent", pool: ", health_check: {timeout: 5s}")
@@ -150,7 +150,7 @@ import Testing
         }
     }
 
-    @Test("a container that came while the file with its keys was half written is served once that is whole")
+    @Test("a container added while its key file was half-written is served once the file is complete")
     func brokenFile() async throws {
         let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
         defer { directory.remove() }
@@ -166,7 +166,7 @@ import Testing
         }
     }
 
-    /// Plays Docker's engine, which tells these containers and then nothing new.
+    /// A mock Docker engine that lists these containers and sends no events.
     private func engine(_ containers: String) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -182,7 +182,7 @@ import Testing
         }
     }
 
-    @Test("labels of an engine's containers are served, and those that are wrong are told")
+    @Test("valid container labels are served, and invalid ones are reported")
     func labels() async throws {
         let backend = try Backend.answering()
         let engine = try engine(
@@ -202,7 +202,7 @@ import Testing
         }
     }
 
-    @Test("a reload of the file keeps what containers add")
+    @Test("a reload keeps the containers' configuration")
     func reload() async throws {
         let backend = try Backend.answering()
         let containers = try ContainerList(["a": container(backend, path: "/a")])
@@ -222,7 +222,7 @@ import Testing
         }
     }
 
-    @Test("a container with an error is told once and answers 503, and the others are served")
+    @Test("an invalid container is reported once and returns 503, and the others are served")
     func faults() async throws {
         let backend = try Backend.answering()
         let bad = container(backend, path: "/bad", pool: ", algorithm: fair")

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Why a backend is down")
 struct DownCauseTests {
-    /// What `/v1/pools` says of the only pool's first backend once it says something of a wanted kind.
+    /// Polls `/v1/pools` until the first backend's down reason matches, and returns it.
     private func reason(_ node: RunningNode, until isWanted: (String) -> Bool = { _ in true }) async throws -> String {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -22,7 +22,7 @@ struct DownCauseTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
     @Test(
-        "the last check says it, exactly",
+        "the reason is the exact result of the last health check",
         arguments: [
             (Answer.status("503 No"), "", "status 503"),
             (Answer.ok("maintenance"), "", "status 200, but not the expected body"),
@@ -39,7 +39,7 @@ struct DownCauseTests {
         }
     }
 
-    @Test("a check that no connection comes about for")
+    @Test("a failed connection is reported as the reason")
     func refusal() async throws {
         let backend = try Backend.refusing()
         try await serve(backend, pool: "health_check: {interval: 50ms}", rest: Self.admin) { node async throws in
@@ -55,7 +55,7 @@ struct DownCauseTests {
         }
     }
 
-    @Test("it follows what checks find, and ends with the first that succeeds")
+    @Test("the reason follows the check results, and clears on the first success")
     func follows() async throws {
         let status = Monitor("503 No")
         let backend = try Backend { connection in
@@ -71,7 +71,7 @@ struct DownCauseTests {
         }
     }
 
-    @Test("it says since when, however many checks fail afterwards")
+    @Test("further failed checks do not reset the down time")
     func since() async throws {
         let begin = ContinuousClock.now
         let backend = try Backend.refusing()

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("A node's orderly end")
+@Suite("Graceful shutdown")
 struct DrainTests {
-    /// Answers when the gate is open.
+    /// A backend that responds once the gate opens.
     private static func held(_ gate: Gate) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -25,14 +25,14 @@ struct DrainTests {
             } catch WireError.system("connect", ECONNREFUSED) {
                 return
             } catch WireError.system("connect", ECONNRESET) {
-                // The listener was closed in between: the next one is refused.
+                // The listener closed in the meantime, so the next attempt is refused.
             }
             usleep(1_000)
         }
         throw WireError.hang("waiting for the listener to refuse")
     }
 
-    @Test("exchanges in flight end, with a word that the connection does too, and then the node ends")
+    @Test("in-flight requests complete with Connection: close, then the node exits")
     func inFlightEnds() async throws {
         let gate = Gate()
         let backend = try Self.held(gate)
@@ -52,7 +52,7 @@ struct DrainTests {
         }
     }
 
-    @Test("during the notice the node goes on accepting, and keeps connections")
+    @Test("during the notice period the node keeps accepting and keeps connections alive")
     func notice() async throws {
         try await serve(.answering(), rest: "drain: {notice: 500ms, deadline: 10s}") { node in
             await node.beginEnd()
@@ -77,7 +77,7 @@ struct DrainTests {
         }
     }
 
-    @Test("a request on a kept connection is still answered, as the last one")
+    @Test("a keep-alive connection gets one final response")
     func requestOnKeptConnection() async throws {
         let gate = Gate()
         let backend = try Self.held(gate)
@@ -87,7 +87,7 @@ struct DrainTests {
             #expect(try kept.get("/1").status == 200)
             try held.send(Request.get("/held"))
             try backend.record.wait("the request") { $0.requests.count == 2 }
-            // It has begun to speak: a silent client is given a second.
+            // Start sending, because an idle client gets only one second.
             let request = Request.get("/2")
             try kept.send(String(request.prefix(8)))
             await node.beginEnd()
@@ -102,7 +102,7 @@ struct DrainTests {
         }
     }
 
-    @Test("at the deadline what is left is cut off")
+    @Test("remaining requests are aborted at the deadline")
     func deadline() async throws {
         let backend = try Self.held(Gate())
         try await serve(backend, rest: "drain: {notice: 0s, deadline: 300ms}") { node in
@@ -116,7 +116,7 @@ struct DrainTests {
         }
     }
 
-    @Test("a tunnel goes on while the node ends, which waits for it")
+    @Test("shutdown waits for an open tunnel")
     func tunnelGoesOn() async throws {
         try await serve(.echoing()) { node in
             let endpoint = node.endpoint
@@ -143,7 +143,7 @@ struct DrainTests {
         }
     }
 
-    @Test("an orderly end under load loses no request")
+    @Test("graceful shutdown under load loses no request")
     func nothingLostUnderLoad() async throws {
         let backend = try Self.held(Gate())
         try await serve(backend, rest: "drain: {notice: 200ms, deadline: 10s}") { node in
@@ -154,7 +154,8 @@ struct DrainTests {
             for _ in 0..<8 {
                 startThread {
                     defer { running.update { $0 -= 1 } }
-                    // A client goes on until it is refused; what it sent before that must be answered.
+                    // Each client continues until its connection is refused. Every request sent before then must get a
+                    // response.
                     while let client = try? Client(endpoint) {
                         do {
                             while try client.get("/x")["connection"] != "close" { answered.update { $0 += 1 } }

@@ -5,7 +5,9 @@ import Testing
 /// Backends that a node fetches from a URL while it runs.
 @Suite("Backends from a URL")
 struct FetchedBackendTests {
-    /// A server of lists that gives one answer until a test sets another; with none it keeps silent.
+    /// A list server with a replaceable response.
+    ///
+    /// It never responds if that is nil.
     private struct Lists {
         let answer: Monitor<String?>
         let server: Backend
@@ -20,7 +22,7 @@ struct FetchedBackendTests {
             }
         }
 
-        /// Gives another answer from now on.
+        /// Replaces the response.
         func set(_ answer: String?) { self.answer.update { $0 = answer } }
     }
 
@@ -29,9 +31,9 @@ struct FetchedBackendTests {
         Answer.ok("[\(backends.map { "\"\($0.address)\"" }.joined(separator: ", "))]")
     }
 
-    /// Asks until a backend answers.
+    /// Sends requests until the given backend responds.
     ///
-    /// `isServed`: Whether every request has an answer meanwhile. A node that starts does not wait long for its lists.
+    /// `isServed` requires every request to succeed meanwhile. A starting node does not wait long for its lists.
     private func until(_ text: String, answers node: RunningNode, isServed: Bool = true) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -50,7 +52,7 @@ struct FetchedBackendTests {
         """
     }
 
-    @Test("a list is followed, and whatever is none leaves the last one in use and is reported without secrets")
+    @Test("list changes apply, and a failed fetch keeps the last list and is reported without secrets")
     func followed() async throws {
         let (one, two) = (try Backend.answering(Answer.ok("one")), try Backend.answering(Answer.ok("two")))
         let lists = try Lists(list(one))
@@ -85,7 +87,7 @@ struct FetchedBackendTests {
         }
     }
 
-    @Test("a server of https is known by a pool's keys for TLS, and knows the node by its certificate")
+    @Test("an HTTPS list server is verified with the pool TLS keys, and gets the node's client certificate")
     func secure() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -104,7 +106,7 @@ struct FetchedBackendTests {
         func source(_ keys: String) -> String { "url: \"https://\(lists.address)/web\", tls: {\(keys)}" }
         try await serve(yaml: yaml(source("\(tls), server_name: lists.example")), stopping: [backend]) { node in
             try until("one", answers: node, isServed: false)
-            // Under its address the server has no valid certificate.
+            // The certificate is not valid for the server's IP address.
             try await node.reload("\n" + yaml(source(tls)))
             let labels = "{pool=\"main\",kind=\"url\",name=\"https://\(lists.address)/web\"}"
             try await node.until("apus_source_current\(labels)", is: 0)
@@ -112,7 +114,7 @@ struct FetchedBackendTests {
         }
     }
 
-    @Test("a node that starts while the URL does not answer goes by what the others know")
+    @Test("a node that starts while the URL is down gets the list from other members")
     func told() async throws {
         let backend = try Backend.answering(Answer.ok("one"))
         let lists = try Lists(list(backend))
@@ -126,7 +128,7 @@ struct FetchedBackendTests {
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web\"}"
             try await second.until("apus_source_entries\(labels)", is: 1)
             try await second.untilReady()
-            // The pool takes what is known of the list a moment later.
+            // The pool receives the list a moment later.
             try until("one", answers: second, isServed: false)
             #expect(try await second.metric("apus_source_current\(labels)") == 0)
         }

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Fields on their way through")
+@Suite("Header forwarding")
 struct ForwardedFieldTests {
-    /// Sends a request and gives it as the backend received it.
+    /// Sends a request and returns it as the backend received it.
     private func received(_ text: String, at listener: String = "127.0.0.1:0") async throws -> Message {
         let backend = try Backend.answering()
         let yaml = """
@@ -21,7 +21,7 @@ struct ForwardedFieldTests {
         }
     }
 
-    @Test("a request gets the fields that tell of client and hop")
+    @Test("a request gets the forwarding headers")
     func forwarded() async throws {
         let request = try await received("GET /x HTTP/1.1\r\nHost: a.example:8080\r\nUser-Agent: u\r\n\r\n")
         #expect(request.values("x-forwarded-for") == ["127.0.0.1"])
@@ -35,7 +35,7 @@ struct ForwardedFieldTests {
         #expect(request["connection"] == nil)
     }
 
-    @Test("what a client says of addresses is replaced")
+    @Test("a client's X-Forwarded-For is replaced")
     func forwardedForIsReplaced() async throws {
         let fields = "X-Forwarded-For: 10.1.1.1\r\nx-forwarded-for: 10.2.2.2, 10.3.3.3\r\nVia: 1.0 first"
         let request = try await received(Request.get("/", fields))
@@ -43,7 +43,7 @@ struct ForwardedFieldTests {
         #expect(request.values("via") == ["1.0 first"])
     }
 
-    @Test("what a client says of its protocol and host is replaced")
+    @Test("a client's X-Forwarded-Proto, Host and Port are replaced")
     func forgedFields() async throws {
         let fields = """
             X-Forwarded-Proto: https\r
@@ -64,7 +64,7 @@ struct ForwardedFieldTests {
     }
 
     @Test(
-        "a route cannot be passed with a made-up field about the client",
+        "a forged forwarding header cannot satisfy a route condition",
         arguments: [
             "x-forwarded-for: 10.0.0.1", "x-real-ip: 10.0.0.1", "x-forwarded-proto: https", "x-forwarded-by: a",
         ]
@@ -77,7 +77,7 @@ struct ForwardedFieldTests {
         }
     }
 
-    @Test("a condition on such a field sees what the backend is told")
+    @Test("a condition on a forwarding header sees the value that the backend gets")
     func truth() async throws {
         let backend = try Backend.answering()
         let fields =
@@ -91,7 +91,7 @@ struct ForwardedFieldTests {
         }
     }
 
-    @Test("a condition on the host sees the one that a trusted proxy names, as the backend does")
+    @Test("a condition on X-Forwarded-Host sees a trusted proxy's value, as the backend does")
     func truthOfProxies() async throws {
         let backend = try Backend.answering()
         let routes = ["{match: {headers: {x-forwarded-host: shop.example}}, pool: main}", "{respond: {status: 403}}"]
@@ -107,7 +107,7 @@ struct ForwardedFieldTests {
         }
     }
 
-    @Test("the backend learns what a rewrite takes away at the path's beginning")
+    @Test("the backend learns the prefix that a rewrite strips")
     func prefix() async throws {
         let backend = try Backend.answering()
         let routes = [
@@ -130,7 +130,7 @@ struct ForwardedFieldTests {
         #expect(request.values("x-forwarded-for") == ["::1"])
     }
 
-    @Test("fields of the client's connection end at the node")
+    @Test("hop-by-hop request headers are removed")
     func hopByHopOfRequest() async throws {
         let fields = """
             Connection: keep-alive, X-Hop , x-other\r
@@ -165,7 +165,7 @@ struct ForwardedFieldTests {
             let body = name == "Transfer-Encoding" ? "3\r\nabc\r\n0\r\n\r\n" : "abcdefgh"
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nConnection: \(name)\r\n\(framing)\r\n\r\n\(body)")
             let status = try client.response().status
-            // Refused, or passed on with the framing and the host that it came with.
+            // Either rejected, or forwarded with its original framing and host.
             #expect(status == 400 || status == 200)
             if status == 200 {
                 #expect(backend.requests.first?.text == (name == "Transfer-Encoding" ? "abc" : "abcdefgh"))
@@ -174,7 +174,7 @@ struct ForwardedFieldTests {
         }
     }
 
-    @Test("fields of the upstream connection end at the node")
+    @Test("hop-by-hop response headers are removed")
     func hopByHopOfResponse() async throws {
         let fields = """
             Connection: keep-alive, x-hop\r

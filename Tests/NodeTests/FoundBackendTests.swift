@@ -3,10 +3,10 @@ import Testing
 
 @testable import Harness
 
-/// Backends that a node finds by names and files while it runs.
-@Suite("Backends that come and go")
+/// Backends discovered at runtime through DNS and files.
+@Suite("Backend discovery")
 struct FoundBackendTests {
-    /// A pair of backends at one port of different addresses, which answer with their names.
+    /// Two backends on the same port of different addresses, which respond with their names.
     private struct Pair {
         let one: Backend
         let two: Backend
@@ -34,9 +34,9 @@ struct FoundBackendTests {
         try await serve(yaml: yaml, stopping: [pair.one, pair.two], hosts: hosts, body)
     }
 
-    /// Asks until only these answer, each at least once in four requests.
+    /// Sends requests until exactly these backends respond, each at least once in four requests.
     ///
-    /// `isServed`: Whether every request has an answer meanwhile.
+    /// `isServed` requires every request to succeed meanwhile.
     private func until(_ names: Set<String>, answer node: RunningNode, isServed: Bool = true) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -47,7 +47,7 @@ struct FoundBackendTests {
         }
     }
 
-    @Test("all addresses of a name take work, as backends of their own")
+    @Test("each address of a name becomes a separate backend")
     func addresses() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n127.0.0.2 app\n")
@@ -63,7 +63,7 @@ struct FoundBackendTests {
         }
     }
 
-    @Test("a name that moves takes its work along, and no request fails while addresses come and go")
+    @Test("traffic follows DNS changes without failed requests")
     func moves() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n")
@@ -79,7 +79,7 @@ struct FoundBackendTests {
     }
 
     @Test(
-        "a name that has lost its addresses has no backend, which answers, reports and metrics say alike",
+        "a name without addresses has no backend in responses, reports or metrics",
         arguments: ["127.0.0.1 app\n", "127.0.0.1 app\n127.0.0.2 app\n"]
     )
     func vanishes(text: String) async throws {
@@ -102,7 +102,7 @@ struct FoundBackendTests {
         }
     }
 
-    @Test("a command that names the entry means all of its addresses, also those that come later")
+    @Test("an override of an entry applies to all its addresses, including later ones")
     func decisions() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n127.0.0.3 app\n")
@@ -117,12 +117,12 @@ struct FoundBackendTests {
                 let labels = "{pool=\"main\",backend=\"\(host):\(pair.port)\"}"
                 try await node.until("apus_backend_up\(labels)", is: 0)
             }
-            // The pool has no other until it is given this one, a moment after it was found.
+            // The pool has no other backend until this one is applied, shortly after it resolves.
             try until(["two"], answer: node, isServed: false)
         }
     }
 
-    @Test("SRV records say where backends are")
+    @Test("backends are discovered through SRV records")
     func services() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 a\n127.0.0.2 b\nSRV _http._tcp.app 10 1 \(pair.port) a\n")
@@ -133,7 +133,7 @@ struct FoundBackendTests {
         }
     }
 
-    @Test("a file is followed, and a broken one changes nothing but reports")
+    @Test("file changes apply, and an invalid file is only reported")
     func file() async throws {
         let pair = try Pair()
         let directory = try PrivateDirectory()
@@ -155,7 +155,7 @@ struct FoundBackendTests {
         }
     }
 
-    @Test("a reload changes where backends come from, and one that is refused does not")
+    @Test("a reload changes the backend source, unless it is rejected")
     func reload() async throws {
         let pair = try Pair()
         let hosts = HostsFile(text: "127.0.0.1 app\n127.0.0.2 other\n")
@@ -167,7 +167,7 @@ struct FoundBackendTests {
                 admin: {address: "127.0.0.1:0"}
                 """
             }
-            // Somebody else has this address.
+            // This address is in use.
             try await node.reload(yaml("other", pair.one.address))
             for _ in 0..<3 { #expect(try node.get().text == "one") }
             try await node.reload(yaml("other", "127.0.0.1:0"))

@@ -7,7 +7,7 @@ import Testing
 
 @Suite("Addresses that systemd holds")
 struct HeldAddressTests {
-    @Test("a listener gets the socket that systemd has at its address, unless another one names that")
+    @Test("a listener uses the systemd socket at its address, unless another listener names that socket")
     func listeners() throws {
         let held = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         let other = try ListeningSocket.open(.ip("127.0.0.1", port: 0))

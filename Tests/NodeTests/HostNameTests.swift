@@ -4,7 +4,7 @@ import Testing
 
 @testable import Harness
 
-/// Backends that stand for all addresses of a host name, the first of which does not serve.
+/// Backends whose host name has several addresses, the first of which is down.
 @Suite("Backends named by host")
 struct HostNameTests {
     private static let hosts = HostsFile(text: "127.0.0.2 app other\n127.0.0.1 localhost app\n")
@@ -28,7 +28,7 @@ struct HostNameTests {
     }
 
     @Test(
-        "a request goes to the next address where the first refuses",
+        "a request tries the next address if the first refuses",
         arguments: ["", ", keepalive: 0", ", send_proxy: v1"]
     )
     func requests(pool: String) async throws {
@@ -46,7 +46,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("where an address never answers, the next one is tried in time")
+    @Test("the next address is tried in time if the first never responds")
     func silence() async throws {
         let backend = try Backend.answering()
         let dead = try DeadAddress(silent: "127.0.0.2", port: backend.port)
@@ -57,7 +57,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("without an address that accepts the client is told so")
+    @Test("the client gets an error if no address accepts")
     func nobody() async throws {
         let backend = try Backend.refusing()
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
@@ -69,7 +69,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("with TLS, too")
+    @Test("TLS connections try the next address")
     func secured() async throws {
         let authority = try Authority()
         defer { authority.remove() }
@@ -94,7 +94,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("exchanges that wait for one connection of HTTP/2 all get the next address's")
+    @Test("all requests waiting for one HTTP/2 connection move to the next address")
     func streams() async throws {
         let backend = try Backend.framed { frames, _ in
             while let stream = try frames.nextRequest() { try frames.begin([":status": "204"], stream: stream) }
@@ -108,7 +108,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("connections of tcp listeners", arguments: [false, true])
+    @Test("TCP listeners try the next address", arguments: [false, true])
     func connections(isSilent: Bool) async throws {
         let backend = try Backend.talking("good")
         let dead =
@@ -123,7 +123,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("datagrams, the first one included")
+    @Test("datagrams, including the first, go to the next address")
     func datagrams() async throws {
         let backend = try DatagramBackend.echoing("a")
         defer { backend.stop() }
@@ -144,7 +144,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("copies for a mirror")
+    @Test("mirrored requests try the next address")
     func mirrors() async throws {
         let (main, shadow) = (try Backend.answering(), try Backend.answering())
         let dead = try DeadAddress("127.0.0.2", port: shadow.port)
@@ -162,7 +162,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("checks ask the next address, by whatever means", arguments: ["http", "tcp", "tcp, expect: hello", "port"])
+    @Test("health checks of every type try the next address", arguments: ["http", "tcp", "tcp, expect: hello", "port"])
     func checks(type: String) async throws {
         let backend = try Backend { connection in
             if type.contains("expect") { try connection.send("hello") }
@@ -171,7 +171,7 @@ struct HostNameTests {
         let dead = try DeadAddress("127.0.0.2", port: backend.port)
         defer { withExtendedLifetime(dead) {} }
         let check = type == "port" ? "port: \(backend.port)" : "type: \(type)"
-        // With nobody at the backend's own port only the check can find it up.
+        // Nothing listens on the backend's port, so only the check port can mark it up.
         let port = type == "port" ? 1 : backend.port
         let pool = ", health_check: {\(check), interval: 50ms}"
         try await serveNamed(port, pool: pool, stopping: [backend]) { node async throws in
@@ -179,7 +179,7 @@ struct HostNameTests {
         }
     }
 
-    @Test("checks by datagrams ask the next address")
+    @Test("UDP health checks try the next address")
     func datagramChecks() async throws {
         let backend = try DatagramBackend.echoing("a")
         defer { backend.stop() }

@@ -4,7 +4,7 @@ import Testing
 @testable import Harness
 @testable import Node
 
-/// What a node works by when containers add to its file.
+/// The effective configuration when containers extend the file.
 @Suite("The file and containers together") struct JoinedConfigurationTests {
     private static let file = """
         listeners: {web: {address: "127.0.0.1:0", pool: own}}
@@ -19,7 +19,7 @@ import Testing
         return JoinedConfiguration(file, containers.now).whole.pools.flatMap(\.backends).map(\.name)
     }
 
-    @Test("members know containers of several hosts apart, though they have the same addresses")
+    @Test("containers with the same address on different hosts get distinct names")
     func hosts() throws {
         let cluster = "cluster: {insecure: true}\n"
         #expect(try backends("docker: {listener: web}") == ["10.0.0.1:80", "10.1.0.1:80"])
@@ -39,7 +39,7 @@ import Testing
         #expect(joined.with(other).with(file).whole == joined.whole)
     }
 
-    @Test("what is wrong with an engine is a warning, and its last containers stay")
+    @Test("an engine failure is a warning, and its last containers are kept")
     func trouble() throws {
         let containers = try ContainerList([
             "a": "{listeners: {web: {routes: [{match: {host: a.test}, respond: {status: 200}}]}}}"

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Harness
 
-@Suite("Whether decisions outlive the node")
+@Suite("Override persistence")
 struct KeptDecisionTests {
     @Test(
-        "the answer comes when the decision is on disk, and says when it will not be",
+        "the response waits until the override is on disk, and reports a write failure",
         arguments: ["", "\ncluster: {address: \"127.0.0.1:0\", insecure: true}"]
     )
     func answer(cluster: String) async throws {

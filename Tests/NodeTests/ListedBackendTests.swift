@@ -11,14 +11,14 @@ struct ListedBackendTests {
 
     private func path(of backend: Backend) -> String { "\(Self.list)/\(backend.address)" }
 
-    /// How many of so many requests each backend gets.
+    /// Sends requests and returns how many each backend received.
     private func counts(_ backends: [Backend], of requests: Int, at node: RunningNode) throws -> [Int] {
         let before = backends.map(\.requests.count)
         for _ in 0..<requests { #expect(try node.get().status == 200) }
         return zip(backends, before).map { $0.requests.count - $1 }
     }
 
-    /// Asks a node until only these backends answer.
+    /// Sends requests until only these backends respond.
     private func until(_ wanted: [Backend], answer node: RunningNode, of all: [Backend]) throws {
         let end = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while true {
@@ -30,7 +30,7 @@ struct ListedBackendTests {
         }
     }
 
-    /// Runs a node of these backends whose admin API takes all commands.
+    /// Runs a node with these backends and an admin API that accepts all commands.
     private func serveListed(
         _ backends: String,
         stopping all: [Backend] = [],
@@ -46,7 +46,7 @@ struct ListedBackendTests {
         try await serve(yaml: yaml, stopping: all) { node async throws in try await body(node, yaml) }
     }
 
-    @Test("a backend that is added takes its share with the next request, and none once it is removed")
+    @Test("an added backend gets traffic immediately, and none after its removal")
     func add() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -58,7 +58,7 @@ struct ListedBackendTests {
             #expect(added.status == 200 && added.text.contains(#""change":"added""#))
             #expect(try counts(backends, of: 40, at: node) == [10, 30])
             #expect(try await node.admin("/v1/additions").text.contains(#""weight":3"#))
-            // Said again it has another weight.
+            // Adding the backend again replaces its weight.
             _ = try await node.command("POST", Self.list, #"{"address": "\#(backends[1].address)"}"#)
             _ = try node.get()
             #expect(try counts(backends, of: 40, at: node) == [20, 20])
@@ -68,7 +68,7 @@ struct ListedBackendTests {
         }
     }
 
-    @Test("a configured backend that is removed stays away until it is added again, whatever a reload says")
+    @Test("a removed configured backend stays removed across reloads until it is added again")
     func remove() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -84,14 +84,14 @@ struct ListedBackendTests {
                 Self.list,
                 #"{"address": "\#(backends[1].address)", "weight": 3}"#
             )
-            #expect(refusal.status == 409 && refusal.text.contains("apus weight changes"))
+            #expect(refusal.status == 409 && refusal.text.contains("use apus weight"))
             let back = try await node.command("POST", Self.list, #"{"address": "\#(backends[1].address)"}"#)
             #expect(back.status == 200 && !back.text.contains("addition"))
             #expect(try counts(backends, of: 10, at: node) == [5, 5])
         }
     }
 
-    @Test("what cannot be is told with a remedy")
+    @Test("invalid commands get an error with a remedy")
     func wrong() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -109,11 +109,11 @@ struct ListedBackendTests {
             #expect(missing.hasPrefix("404 ") && missing.contains("pool main has no backend 10.0.0.1:80"))
             _ = try await answer("POST", Self.list, #"{"address": "10.0.0.1:80", "weight": 0}"#)
             let pause = try await answer("DELETE", "\(Self.list)/10.0.0.1:80", #"{"expires": "1h"}"#)
-            #expect(pause.hasPrefix("409 ") && pause.contains("apus drain --expires pauses it"))
+            #expect(pause.hasPrefix("409 ") && pause.contains("use apus drain --expires"))
         }
     }
 
-    @Test("the answer comes when it is on disk, it outlives the node, and the next one has it with the first request")
+    @Test("a change is persisted before the response, and applies from the first request after a restart")
     func keep() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -129,7 +129,7 @@ struct ListedBackendTests {
         }
     }
 
-    @Test("what one node is told holds on all, and on one that joins with its first request")
+    @Test("a change applies on all nodes, including from a new member's first request")
     func cluster() async throws {
         let backends = [try Backend.answering(), try Backend.answering()]
         let pools = "pools: {main: {backends: [\"\(backends[0].address)\"]}}"
@@ -138,7 +138,7 @@ struct ListedBackendTests {
             let two = try await cluster.start("two", hasSocket: true)
             try await one.untilLiving("one", "two")
             let body = #"{"address": "\#(backends[1].address)"}"#
-            // Whoever reaches a port may not do it.
+            // The command is forbidden over TCP without a token.
             #expect(try await two.command("POST", Self.list, body).status == 403)
             let added = try await two.command("POST", Self.list, body, over: cluster.adminSocket(of: "two"))
             #expect(added.status == 200)
@@ -152,7 +152,7 @@ struct ListedBackendTests {
         }
     }
 
-    @Test("a node whose name servers do not answer goes by what the others see")
+    @Test("a node whose name servers are down uses the other members' results")
     func names() async throws {
         let one = try Backend.answering()
         let two = try Backend.answering(at: .ip("127.0.0.2", port: one.port))
@@ -176,7 +176,7 @@ struct ListedBackendTests {
 }
 
 extension RunningNode {
-    /// Sends JSON to the admin API by some method.
+    /// Sends a JSON request to the admin API.
     fileprivate func command(
         _ method: String,
         _ path: String,

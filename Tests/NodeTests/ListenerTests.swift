@@ -30,7 +30,7 @@ struct ListenerTests {
         }
     }
 
-    @Test("a listener on a Unix socket, and the file's end with it")
+    @Test("a Unix socket listener serves, and its file is removed at shutdown")
     func unixListener() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -68,7 +68,7 @@ struct ListenerTests {
         }
     }
 
-    @Test("a Unix backend that is not there is answered 502")
+    @Test("a missing Unix socket backend results in 502")
     func missingUnixBackend() async throws {
         try await serve(yaml: yaml(backend: "unix:/nonexistent/socket")) { node in
             let answer = try node.get()
@@ -76,7 +76,7 @@ struct ListenerTests {
         }
     }
 
-    @Test("two listeners have routes and limits of their own")
+    @Test("two listeners have separate routes and limits")
     func twoListeners() async throws {
         let (first, second) = (try Backend.answering(Answer.ok("1")), try Backend.answering(Answer.ok("2")))
         let yaml = """
@@ -111,7 +111,7 @@ struct ListenerTests {
         #expect(error?.text == "listeners.web: cannot listen on \(taken.address): bind: Address already in use")
     }
 
-    @Test("listeners that opened before one that cannot are closed again")
+    @Test("if a listener fails to bind, those already open are closed")
     func closedAfterFailure() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("Backends that log in a connection, as by NTLM")
+@Suite("Connection-based authentication such as NTLM")
 struct LoggedInConnectionTests {
-    /// A backend that answers with the user whose connection it is, and 401 where nobody has logged in.
+    /// A backend that responds with the connection's authenticated user, or with 401.
     ///
-    /// Like NTLM, a login takes two requests on one connection, and the second proves that by what it has heard there.
+    /// As in NTLM, a login takes two requests on one connection, and the second echoes that connection's challenge.
     private func backend(_ name: String = "a") throws -> Backend {
         try Backend { connection in
             var user = ""
@@ -26,13 +26,13 @@ struct LoggedInConnectionTests {
         }
     }
 
-    /// Sends the two requests of a login; returns the answer's text, which is the user's name where all went well.
+    /// Sends both login requests and returns the response body, which is the user name on success.
     private func logIn(_ client: Client, as user: String) throws -> String {
         let challenge = try client.get("/", "Authorization: NTLM hello")["www-authenticate"] ?? ""
         return try client.get("/", "Authorization: NTLM \(user):\(challenge.dropFirst("NTLM ".count))").text
     }
 
-    @Test("a connection is its client's from the offer on, and goes with it")
+    @Test("an upstream connection is pinned to its client from the challenge on, and closes with it")
     func notShared() async throws {
         let backend = try backend()
         try await serve(backend) { node in
@@ -66,7 +66,7 @@ struct LoggedInConnectionTests {
         }
     }
 
-    @Test("a login that nobody has asked for counts, too, and other connections are shared as ever")
+    @Test("a preemptive login also pins its connection, and others stay shared")
     func unasked() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -78,7 +78,7 @@ struct LoggedInConnectionTests {
         }
     }
 
-    @Test("a login for each request leaves connections shared")
+    @Test("per-request authentication schemes leave connections shared")
     func otherSchemes() async throws {
         let offer = "WWW-Authenticate: Basic realm=\"a\""
         let backend = try Backend.answering(Answer.status("401 Unauthorized", "", offer))
@@ -91,7 +91,7 @@ struct LoggedInConnectionTests {
         }
     }
 
-    @Test("when the backend ends its connection, the login begins anew")
+    @Test("the login restarts if the backend closes its connection")
     func lostConnection() async throws {
         let backend = try backend()
         try await serve(backend) { node in
@@ -124,7 +124,7 @@ struct LoggedInConnectionTests {
         }
     }
 
-    @Test("of the clients that a trusted proxy names on one connection, each has its own")
+    @Test("clients multiplexed by a trusted proxy get separate upstream connections")
     func severalClients() async throws {
         let backend = try Backend.answering()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.0/8]") { node in

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-/// A node reports its pools some at a time.
+/// A node reports its pools in batches.
 @Suite("Many pools") struct ManyPoolsTests {
-    @Test("each has its own counts, whichever event loop has counted them")
+    @Test("each pool has separate counters, summed over the event loops")
     func counts() async throws {
         let backend = try Backend.answering()
         let yaml = """

@@ -6,7 +6,7 @@ import Testing
 struct MemberCommandTests {
     private static let path = "/v1/members/two"
 
-    @Test("a member that has left is forgotten on all nodes, and one that lives is not")
+    @Test("a departed member is forgotten on all nodes, and a live one cannot be")
     func forget() async throws {
         let backend = try Backend.answering()
         let pools = "pools: {main: {backends: [\"\(backend.address)\"]}}"

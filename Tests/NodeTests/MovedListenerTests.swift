@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Listeners that move within their port")
+@Suite("Listeners that change address on the same port")
 struct MovedListenerTests {
     private func yaml(_ address: String, backend: Backend) -> String {
         """

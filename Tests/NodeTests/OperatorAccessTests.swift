@@ -4,7 +4,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("A node's operators")
+@Suite("Admin and metrics access")
 struct OperatorAccessTests {
     private func yaml(_ backend: Backend, _ rest: String) -> String {
         """
@@ -19,7 +19,7 @@ struct OperatorAccessTests {
         return try Client(endpoint).exchange("GET /v1/status HTTP/1.1\r\n\(fields)\r\n\r\n").status
     }
 
-    @Test("a changed token counts from the reload on, and a bad file changes nothing")
+    @Test("a changed token applies after a reload, and an invalid file changes nothing")
     func token() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -41,7 +41,7 @@ struct OperatorAccessTests {
         }
     }
 
-    @Test("metrics have an address of their own, also with the admin API off")
+    @Test("metrics are served on a separate address, even with the admin API off")
     func metrics() async throws {
         let backend = try Backend.answering()
         let text = yaml(backend, "admin: off\nmetrics: {address: \"127.0.0.1:0\"}")

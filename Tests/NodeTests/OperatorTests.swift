@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("What operators decide")
+@Suite("Backend overrides and node drain")
 struct OperatorTests {
     private func yaml(_ backends: [Backend], _ pool: String = "algorithm: round_robin") -> String {
         let list = backends.enumerated().map { "{name: b\($0), address: \"\($1.address)\"}" }
@@ -17,7 +17,7 @@ struct OperatorTests {
             """
     }
 
-    @Test("a drained backend gets nothing new until it is taken back")
+    @Test("a drained backend gets no new requests until it is undrained")
     func drain() async throws {
         let backends = [try Backend.answering(), try Backend.answering()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
@@ -34,7 +34,7 @@ struct OperatorTests {
         }
     }
 
-    @Test("a request under way at a backend that is drained comes to its end")
+    @Test("an in-flight request to a drained backend completes")
     func drainKeepsOldWork() async throws {
         let gate = Gate()
         let slow = try Backend { connection in
@@ -55,7 +55,7 @@ struct OperatorTests {
         }
     }
 
-    @Test("a weight holds in place of the configured one until it is reset")
+    @Test("a weight override applies until it is reset")
     func weight() async throws {
         let backends = [try Backend.answering(), try Backend.answering()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
@@ -73,7 +73,7 @@ struct OperatorTests {
         }
     }
 
-    @Test("a decision that expires ends by itself")
+    @Test("an override expires automatically")
     func expiry() async throws {
         let backends = [try Backend.answering()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in
@@ -85,7 +85,7 @@ struct OperatorTests {
         }
     }
 
-    @Test("what does not exist is told", arguments: ["/v1/pools/none/backends/b0", "/v1/pools/main/backends/none"])
+    @Test("an unknown pool or backend gets 404", arguments: ["/v1/pools/none/backends/b0", "/v1/pools/main/backends/none"])
     func missing(path: String) async throws {
         let backends = [try Backend.answering()]
         try await serve(yaml: yaml(backends), stopping: backends) { (node: RunningNode) async throws in
@@ -93,7 +93,7 @@ struct OperatorTests {
         }
     }
 
-    @Test("a drained node is not ready, and serves on")
+    @Test("a drained node is unready but keeps serving")
     func nodeDrain() async throws {
         let backends = [try Backend.answering()]
         try await serve(yaml: yaml(backends), stopping: backends) { node in

@@ -3,8 +3,8 @@ import Testing
 
 @testable import Harness
 
-/// What `/v1/cluster` tells.
-@Suite("The whole cluster, asked of one node")
+/// Tests `/v1/cluster`.
+@Suite("Cluster overview")
 struct OverviewTests {
     private struct Answer: Decodable {
         struct Traffic: Decodable {
@@ -36,7 +36,7 @@ struct OverviewTests {
         var listeners: [Listener]
     }
 
-    /// Sends requests to all nodes until what one of them tells is as wanted.
+    /// Sends traffic until a node's overview matches.
     private func ask(
         _ node: RunningNode,
         _ query: String,
@@ -55,7 +55,7 @@ struct OverviewTests {
         }
     }
 
-    @Test("traffic is that of all nodes, or of the one that is asked for")
+    @Test("traffic is summed over all nodes, or limited to the requested member")
     func sum() async throws {
         let backends = [try Backend.answering(), try Backend.answering()]
         let pools = """
@@ -65,7 +65,7 @@ struct OverviewTests {
         try await withCluster(pools: pools, stopping: backends) { cluster in
             let nodes = [try await cluster.start("one"), try await cluster.start("two")]
             for node in nodes { try await node.untilLiving("one", "two") }
-            // Only the second has traffic: the first knows of it by what the second tells.
+            // Only the second node has traffic, so the first must get it from the second's report.
             let seen = try await ask(nodes[0], "", with: [nodes[1]]) { answer in
                 answer.silent.isEmpty
                     && answer.pools[0].backends?.allSatisfy { $0.traffic.requestsPerSecond > 0 } == true

@@ -3,10 +3,10 @@ import Testing
 
 @testable import Harness
 
-/// Every status of the node's own, by its real cause.
-@Suite("Answers of the node's own")
+/// Triggers each locally generated status through its real cause.
+@Suite("Local responses")
 struct OwnAnswerTests {
-    /// Checks the fields that every answer of the node's own has.
+    /// Checks the headers common to all local responses.
     static func expect(
         _ answer: Message,
         _ status: Int,
@@ -22,7 +22,7 @@ struct OwnAnswerTests {
     }
 
     @Test(
-        "malformed requests are answered 400 and the connection ends",
+        "a malformed request gets 400 and the connection closes",
         arguments: [
             "GET / HTTP/1.1\r\n\r\n",
             "GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n\r\n",
@@ -39,7 +39,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("a request that no route matches is answered 404 and the connection goes on", arguments: ["GET", "HEAD"])
+    @Test("an unrouted request gets 404 and the connection stays open", arguments: ["GET", "HEAD"])
     func noRoute(method: String) async throws {
         let backend = try Backend.answering()
         let yaml = """
@@ -58,7 +58,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("a head that does not end in time is answered 408")
+    @Test("an incomplete head times out with 408")
     func slowHead() async throws {
         try await serve(.answering(), listener: "timeouts: {head: 100ms}") { node in
             let client = try node.client()
@@ -67,7 +67,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("bytes that come one by one do not put off a head's deadline")
+    @Test("trickled bytes do not extend the head timeout")
     func trickledHead() async throws {
         try await serve(.answering(), listener: "timeouts: {head: 200ms}") { node in
             let client = try node.client()
@@ -82,7 +82,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("a body that stalls is answered 408")
+    @Test("a stalled body gets 408")
     func slowBody() async throws {
         let backend = try Backend { connection in
             _ = try connection.head()
@@ -97,7 +97,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("a body that is announced too large is answered 413 and no backend hears of it")
+    @Test("an oversized Content-Length gets 413 without reaching a backend")
     func announcedTooLarge() async throws {
         let backend = try Backend.answering()
         try await serve(backend, listener: "limits: {body_size: 10B}") { node in
@@ -110,7 +110,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("a chunked body that grows too large is answered 413")
+    @Test("an oversized chunked body gets 413")
     func chunkedTooLarge() async throws {
         try await serve(.answering(), listener: "limits: {body_size: 10B}") { node in
             let client = try node.client()
@@ -122,7 +122,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("heads over the limits of size and number are answered 431, and targets 414")
+    @Test("too many or too large headers get 431, and a long target gets 414")
     func headTooLarge() async throws {
         try await serve(.answering(), listener: "limits: {header_size: 1KiB, header_fields: 5}") { node in
             let long = try node.exchange(Request.get("/", "X: \(String(repeating: "x", count: 1_024))"))
@@ -138,7 +138,7 @@ struct OwnAnswerTests {
     }
 
     @Test(
-        "methods and codings that are not implemented are answered 501",
+        "unimplemented methods and transfer codings get 501",
         arguments: [
             "CONNECT a.example:443 HTTP/1.1\r\nHost: a.example:443\r\n\r\n",
             "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n",
@@ -150,7 +150,7 @@ struct OwnAnswerTests {
         }
     }
 
-    @Test("another major version is answered 505", arguments: ["HTTP/2.0", "HTTP/0.9", "HTTP/3.1"])
+    @Test("another major HTTP version gets 505", arguments: ["HTTP/2.0", "HTTP/0.9", "HTTP/3.1"])
     func otherVersion(version: String) async throws {
         try await serve(.answering()) { node in
             let answer = try node.exchange("GET / \(version)\r\nHost: a\r\n\r\n")

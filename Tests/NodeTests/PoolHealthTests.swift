@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("What a pool's health means")
+@Suite("Pool health")
 struct PoolHealthTests {
     private func yaml(_ backends: [String], pool: String, node: String = "") -> String {
         """
@@ -17,7 +17,7 @@ struct PoolHealthTests {
         """
     }
 
-    /// A backend that answers its checks with what `status` says and everything else with 200.
+    /// A backend that responds to health checks with `status`, and to other requests with 200.
     private func backend(_ status: Monitor<Int>) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -27,7 +27,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("backends of the node's own zone come first, the others when they are down")
+    @Test("backends in the local zone are preferred while they are up")
     func zones() async throws {
         let (health, other) = (Monitor(200), Monitor(200))
         let (near, far) = (try backend(health), try backend(other))
@@ -44,7 +44,7 @@ struct PoolHealthTests {
         }
     }
 
-    /// A backend that takes requests and answers none of them but its checks, whose answers `status` says.
+    /// A backend that responds to health checks with `status`, and never to other requests.
     private func hanging(_ status: Monitor<Int>, _ gate: Gate) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -58,7 +58,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("a request that a backend does not answer goes elsewhere once checks find it down, if that is safe")
+    @Test("a hanging request is retried elsewhere once its backend is marked down, if that is safe")
     func downWhileWaiting() async throws {
         let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
         let (near, far) = (try hanging(health, gate), try backend(other))
@@ -80,7 +80,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("so does one that began before a reload")
+    @Test("a hanging request that started before a reload is also retried")
     func downAfterReload() async throws {
         let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
         let (near, far) = (try hanging(health, gate), try backend(other))
@@ -96,12 +96,12 @@ struct PoolHealthTests {
             try await node.reload(yaml(list.reversed(), pool: next, node: ", zone: a"))
             health.update { $0 = 503 }
             #expect(try client.response().text == "ok")
-            // It counts where it is told of.
+            // The request is counted in the reported metrics.
             #expect(try await node.metric("apus_requests_total{pool=\"main\",code=\"200\"}") == 1)
         }
     }
 
-    @Test("what hangs on a backend that went down with all others moves when one of them is back")
+    @Test("a request hanging while all backends are down moves when one recovers")
     func backAfterAll() async throws {
         let (health, other, gate) = (Monitor(200), Monitor(200), Gate())
         let (near, far) = (try hanging(health, gate), try backend(other))
@@ -122,7 +122,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("a check that a reload adds takes nobody out of use before it has found anything")
+    @Test("a health check added by a reload removes no backend before its first result")
     func addedCheck() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -141,7 +141,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("in panic all of a pool is used, and without it none")
+    @Test("with all backends down, all are used in panic mode and none otherwise")
     func panic() async throws {
         for (threshold, expected) in [("", 503), ("\n    panic_threshold: 50", 200)] {
             let health = Monitor(500)
@@ -153,7 +153,7 @@ struct PoolHealthTests {
                     try await node.until("apus_backend_up{pool=\"main\",backend=\"\(backend.address)\"}", is: 0)
                 }
                 #expect(try node.get().status == expected)
-                // The front goes by what clients get.
+                // The load balancer's probe reflects what clients get.
                 let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
                 while try await node.admin("/readyz").status != expected, .now < deadline {}
                 #expect(try await node.admin("/readyz").status == expected)
@@ -161,7 +161,7 @@ struct PoolHealthTests {
         }
     }
 
-    @Test("a backend that comes up again gets a part of its share at first")
+    @Test("slow start gives a recovered backend a reduced share")
     func slowStart() async throws {
         let (health, other) = (Monitor(200), Monitor(200))
         let (returning, steady) = (try backend(health), try backend(other))

@@ -4,8 +4,8 @@ import Testing
 
 @testable import Harness
 
-/// A node of today takes the place of one of a release, with the files that this one kept and clients that have its cookies.
-@Suite("A node in the place of a release's")
+/// Starts the current build with a released node's state files and its clients' cookies.
+@Suite("Upgrading from a released node's state")
 struct ReleasedStateTests {
     private struct Pools: Decodable {
         struct Pool: Decodable {
@@ -20,7 +20,7 @@ struct ReleasedStateTests {
         var pools: [Pool]
     }
 
-    /// Runs the node with two backends that answer with their names.
+    /// Runs the node with two backends that respond with their names.
     private func succeed(_ release: Release, _ body: (RunningNode) async throws -> Void) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -36,13 +36,13 @@ struct ReleasedStateTests {
         try await serve(yaml: yaml, stopping: backends.map(\.backend), body)
     }
 
-    @Test("clients stay at their backends, and get cookies such as they had", arguments: Release.allCases)
+    @Test("sticky clients keep their backends and get cookies in the same format", arguments: Release.allCases)
     func cookies(release: Release) async throws {
         try await succeed(release) { node in
             for line in try release.lines(of: "kept/cookies.txt") {
                 let words = line.split(separator: " ", maxSplits: 3).map(String.init)
                 let (pool, backend, cookie) = (words[0], words[1], words[3])
-                // One that lives for a year is dead some day.
+                // The recorded one-year cookie will eventually expire.
                 if pool != "cart" {
                     let answer = try node.client().get("/\(pool)", "Cookie: \(cookie.prefix { $0 != ";" })")
                     #expect(answer.text == backend && answer["set-cookie"] == nil, "\(line)")
@@ -54,7 +54,7 @@ struct ReleasedStateTests {
         }
     }
 
-    @Test("operators' decisions hold", arguments: Release.allCases)
+    @Test("persisted overrides still apply", arguments: Release.allCases)
     func decisions(release: Release) async throws {
         try await succeed(release) { node in
             let text = try await node.admin("/v1/pools").text
@@ -62,7 +62,7 @@ struct ReleasedStateTests {
             let decided = pools.flatMap { pool in
                 pool.backends.filter { $0.weight != 1 || $0.state != "up" }.map { "\(pool.name)/\($0.name)" }
             }
-            // Those that end some day are not looked at.
+            // Expiring overrides are not checked.
             #expect(
                 decided.filter { !$0.contains("unix:") && !$0.contains("nn") } == [
                     "cart/two", "Odd_pool.2-x/a/b%20c[1]:x",

@@ -18,7 +18,7 @@ struct ReloadTests {
         """
     }
 
-    @Test("connections stay, and their next request goes by the new configuration")
+    @Test("connections stay open, and their next request uses the new configuration")
     func connectionsStay() async throws {
         let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
@@ -30,7 +30,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("the file is read on a thread that serves nobody, however the reload is asked for")
+    @Test("the file is read off the event loops, however the reload is triggered")
     func reading() async throws {
         let backend = try Backend.answering()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
@@ -44,7 +44,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("connections of a listener that changes to another protocol end with their next answer")
+    @Test("if a listener changes protocol, its connections close after their next response")
     func otherProtocol() async throws {
         let backend = try Backend.answering()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
@@ -58,7 +58,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("an exchange under way ends on the backend it began on, which still counts it")
+    @Test("an in-flight request completes on its original backend, which still counts it")
     func exchangesEnd() async throws {
         let gate = Gate()
         let slow = try Backend { connection in
@@ -80,7 +80,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("a request that waits for room waits on in the pool's successor")
+    @Test("a queued request keeps waiting in the reloaded pool")
     func waitingMoves() async throws {
         let gate = Gate()
         let full = try Backend { connection in
@@ -113,7 +113,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("room that an exchange leaves which began before a reload is for those who wait after it")
+    @Test("capacity freed by a request from before a reload goes to those queued after it")
     func roomFromBefore() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -136,7 +136,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("connections of a listener that is gone end with one more answer, from the pools its routes were made for")
+    @Test("a removed listener's connections get one more response from their original pools")
     func removedListener() async throws {
         let (first, second) = (try Backend.answering(Answer.ok("first")), try Backend.answering(Answer.ok("second")))
         let before = """
@@ -182,7 +182,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("listeners come and go")
+    @Test("listeners can be added and removed")
     func listeners() async throws {
         let backend = try Backend.answering()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
@@ -196,19 +196,19 @@ struct ReloadTests {
         }
     }
 
-    @Test("what cannot be applied changes nothing")
+    @Test("a failed reload changes nothing")
     func wholeOrNotAtAll() async throws {
         let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
             try await node.reload(nil)
             #expect(try node.get().text == "old")
-            // There is no such folder: the listener cannot be opened.
+            // The directory does not exist, so the listener cannot be opened.
             try await node.reload(
                 yaml([new.address], listener: "bad: {address: \"unix:/nonexistent/bad.sock\", pool: main}")
             )
             #expect(try node.get().text == "old")
             #expect(node.node.listeners.count == 1)
-            // A key that takes a restart.
+            // This key requires a restart.
             try await node.reload(yaml([new.address]) + "\nnode: {name: other, threads: 1}")
             #expect(try node.get().text == "old")
             try await node.reload(yaml([new.address]))
@@ -216,7 +216,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("the admin API reloads as a signal does, and tells what is wrong")
+    @Test("the admin API reloads like SIGHUP and returns the errors")
     func overAdmin() async throws {
         let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
@@ -245,7 +245,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("several reloads at a time come one after another")
+    @Test("concurrent reloads are serialized")
     func severalAtATime() async throws {
         let (old, new) = (try Backend.answering(Answer.ok("old")), try Backend.answering(Answer.ok("new")))
         try await serve(yaml: yaml([old.address]), stopping: [old, new]) { node in
@@ -258,7 +258,7 @@ struct ReloadTests {
         }
     }
 
-    @Test("a node that ends takes no reload: it would open its listeners again")
+    @Test("a reload during shutdown is rejected, since it would reopen listeners")
     func notWhileEnding() async throws {
         let gate = Gate()
         let slow = try Backend { connection in
@@ -276,14 +276,14 @@ struct ReloadTests {
             try node.setFile(yaml([slow.address]))
             let answer = try await node.postReload()
             #expect(answer.status == 503)
-            #expect(answer.text.contains("the node is ending"))
+            #expect(answer.text.contains("the node is shutting down"))
             gate.open()
             #expect(try client.response().text == "late")
             await end.value
         }
     }
 
-    @Test("counters go on over a reload")
+    @Test("counters survive a reload")
     func countersGoOn() async throws {
         let (kept, new) = (try Backend.answering(), try Backend.answering())
         try await serve(yaml: yaml([kept.address]), stopping: [kept, new]) { node in

@@ -4,9 +4,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("Second attempts")
+@Suite("Default retries")
 struct RetryTests {
-    /// Answers the first request of its first connection and breaks that off at the second; later connections work.
+    /// A backend that drops its first connection on the second request.
+    ///
+    /// Later connections work.
     private static func stale(resets: Bool) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -21,7 +23,7 @@ struct RetryTests {
     }
 
     @Test(
-        "a request that finds its kept connection stale is sent again when that is harmless",
+        "an idempotent request is retried on a stale pooled connection",
         arguments: [
             "GET", "HEAD", "PUT", "DELETE", "OPTIONS",
         ],
@@ -45,7 +47,7 @@ struct RetryTests {
         }
     }
 
-    @Test("a POST that finds its kept connection stale is answered 502 and seen once", arguments: [true, false])
+    @Test("a POST on a stale pooled connection gets 502 and is sent only once", arguments: [true, false])
     func notIdempotent(resets: Bool) async throws {
         let backend = try Self.stale(resets: resets)
         let other = try Backend.answering()
@@ -73,7 +75,7 @@ struct RetryTests {
         }
     }
 
-    @Test("a GET whose backend breaks off goes to another one")
+    @Test("a GET is retried elsewhere if its backend drops the connection")
     func getGoesElsewhere() async throws {
         let broken = try Backend { connection in _ = try connection.request() }
         let working = try Backend.answering()
@@ -85,7 +87,7 @@ struct RetryTests {
     }
 
     @Test(
-        "a request for which no connection came about goes to the next backend, a POST too",
+        "a connect failure is retried on the next backend, even for POST",
         arguments: ["GET", "POST"]
     )
     func connectFailure(method: String) async throws {

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Routing over the wire")
 struct RoutingTests {
-    /// Sends requests through routes and tells where each went: the pool's name, or the status.
+    /// Sends requests through routes, and returns the pool name or status of each.
     private func route(_ routes: [String], _ requests: [String], listener: String = "") async throws -> [String] {
         let names = ["a", "b", "c"]
         let backends = try names.map { name in try Backend.answering(Answer.ok(name)) }
@@ -45,7 +45,7 @@ struct RoutingTests {
         #expect(went == ["a", "a", "a", "b", "b", "404", "404", "c", "c", "404"])
     }
 
-    @Test("the host is that of the request, whatever host a trusted proxy was asked for")
+    @Test("routing uses Host, not a trusted proxy's forwarded host")
     func forwardedHost() async throws {
         let routes = ["{match: {host: one.example}, pool: a}", "{match: {host: two.example}, pool: b}"]
         let requests = ["X-Forwarded-Host: two.example", "Forwarded: host=two.example"].map {
@@ -54,7 +54,7 @@ struct RoutingTests {
         #expect(try await route(routes, requests, listener: "trusted_proxies: 127.0.0.1") == ["a", "a"])
     }
 
-    @Test("the host of an absolute target goes before the Host field")
+    @Test("the host of an absolute-form target overrides the Host header")
     func absoluteTarget() async throws {
         let went = try await route(
             ["{match: {host: one.example}, pool: a}", "{match: {host: two.example}, pool: b}"],

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("A ramp that all nodes share")
+@Suite("Cluster-wide slow start")
 struct SharedRampTests {
     private let checks = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
 
-    /// A backend that answers its checks with what `status` says and everything else with 200.
+    /// A backend that responds to health checks with `status`, and to other requests with 200.
     private func backend(_ status: Monitor<Int>) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -27,15 +27,14 @@ struct SharedRampTests {
             """
     }
 
-    /// Of 110 requests to a node, how many come to the first backend, which checks are not counted among.
+    /// Sends 110 requests to a node and returns how many reach the backend, excluding health checks.
     private func share(of backend: Backend, at node: RunningNode) throws -> Int {
         let before = backend.requests.count { $0.target != "/health" }
         for _ in 0..<110 { #expect(try node.get().status == 200) }
         return backend.requests.count { $0.target != "/health" } - before
     }
 
-    /// Asks until a node that has just joined gives the first backend the part of its share that the ramp's start is worth:
-    /// what the others know of the start comes to it within a moment.
+    /// Waits until a newly joined node gives the backend its slow start share, which it learns shortly after joining.
     private func untilRamped(_ backend: Backend, at node: RunningNode) throws {
         let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
         while try !self.ramped.contains(self.share(of: backend, at: node)) {
@@ -48,7 +47,7 @@ struct SharedRampTests {
     private let ramped = 7...13
     private let whole = 50...60
 
-    @Test("nodes that see a backend come up ramp it together, and so do those that join or restart meanwhile")
+    @Test("all nodes ramp a recovered backend together, including those that join or restart meanwhile")
     func together() async throws {
         let (health, other) = (Monitor(200), Monitor(200))
         let backends = [try self.backend(health), try self.backend(other)]
@@ -62,12 +61,12 @@ struct SharedRampTests {
             health.update { $0 = 200 }
             for node in [one, two] { try await node.until(self.up, is: 1) }
             for node in [one, two] { #expect(try self.ramped.contains(self.share(of: backends[0], at: node))) }
-            // Only ever saw it up.
+            // This node never saw the backend down.
             let three = try await cluster.start("three")
             try await three.untilLiving("one", "two", "three")
             try self.untilRamped(backends[0], at: three)
             for node in [one, two] { #expect(try self.ramped.contains(self.share(of: backends[0], at: node))) }
-            // Saw it come up, and has forgotten.
+            // This node saw the recovery, but loses that state on restart.
             await two.beginEnd()
             try two.untilEnded()
             let again = try await cluster.start("two")
@@ -77,7 +76,7 @@ struct SharedRampTests {
         }
     }
 
-    @Test("a backend that has been up for long is not ramped anew where a node restarts or joins")
+    @Test("a long-healthy backend is not ramped again when a node restarts or joins")
     func upForLong() async throws {
         let (health, other) = (Monitor(200), Monitor(200))
         let backends = [try self.backend(health), try self.backend(other)]

@@ -3,9 +3,9 @@ import Testing
 @testable import Harness
 @testable import Node
 
-@Suite("One after another")
+@Suite("Async serial queue")
 struct SingleFileTests {
-    @Test("nobody is in while another is")
+    @Test("operations never overlap")
     func alone() async {
         let file = SingleFile()
         let inside = Monitor((now: 0, most: 0, total: 0))
@@ -24,7 +24,7 @@ struct SingleFileTests {
         #expect(inside.now.total == 50)
     }
 
-    @Test("the line has a limit")
+    @Test("the queue length is limited")
     func limit() async {
         let file = SingleFile()
         let gate = AsyncStream<Void>.makeStream()
@@ -32,7 +32,7 @@ struct SingleFileTests {
             for _ in 0..<100 {
                 group.addTask { await file.run { for await _ in gate.stream { break } } != nil }
             }
-            // One is in, 64 wait, the rest is turned away at once.
+            // One runs, 64 wait, and the rest are rejected immediately.
             var refused = 0
             while refused < 35, let hasRun = await group.next() {
                 #expect(!hasRun)

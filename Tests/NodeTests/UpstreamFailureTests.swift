@@ -5,12 +5,12 @@ import Testing
 
 @testable import Harness
 
-/// 502, 503 and 504, by their real causes.
+/// Triggers 502, 503 and 504 through their real causes.
 @Suite("Backends that fail")
 struct UpstreamFailureTests {
     private typealias Own = OwnAnswerTests
 
-    @Test("a backend that closes before it answers is answered 502", arguments: ["POST", "HEAD"])
+    @Test("a backend that closes before responding results in 502", arguments: ["POST", "HEAD"])
     func closedBeforeAnswer(method: String) async throws {
         let backend = try Backend { connection in _ = try connection.request() }
         try await serve(backend) { node in
@@ -20,7 +20,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a backend that closes within its head is answered 502")
+    @Test("a backend that closes within the head results in 502")
     func closedWithinHead() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -34,7 +34,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a backend that refuses is answered 502", arguments: ["GET", "HEAD"])
+    @Test("a refused connection results in 502", arguments: ["GET", "HEAD"])
     func refused(method: String) async throws {
         let fd = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         defer { close(fd) }
@@ -45,7 +45,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a backend that does not accept in time is answered 504")
+    @Test("a connect timeout results in 504")
     func connectTimeout() async throws {
         // A full backlog: the kernel drops further attempts, as a firewall would.
         let fd = try TestSocket.bind(.ip("127.0.0.1", port: 0))
@@ -72,7 +72,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a backend that does not answer in time is answered 504 and its connection closed")
+    @Test("a response timeout results in 504 and closes the backend connection")
     func responseTimeout() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -87,7 +87,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a backend that begins its head and stops is answered 504")
+    @Test("a stalled response head results in 504")
     func stalledHead() async throws {
         let backend = try Backend { connection in
             _ = try connection.request()
@@ -113,7 +113,7 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("without a healthy backend requests are answered 503", arguments: ["GET", "HEAD"])
+    @Test("requests get 503 without a healthy backend", arguments: ["GET", "HEAD"])
     func noHealthyBackend(method: String) async throws {
         let backend = try Backend.answering(Answer.status("500 Internal Server Error"))
         let check = "health_check: {path: /health, interval: 20ms, timeout: 9s, unhealthy_threshold: 1}"
@@ -125,12 +125,12 @@ struct UpstreamFailureTests {
         }
     }
 
-    @Test("a request over the limit is answered 503 when no queue is allowed")
+    @Test("a request over the limit gets 503 if queueing is disabled")
     func queueFull() async throws {
         try await overTheLimit(queue: "{limit: 0}")
     }
 
-    @Test("a request that waited too long in the queue is answered 503")
+    @Test("a queue timeout results in 503")
     func queueTimeout() async throws {
         try await overTheLimit(queue: "{limit: 5, timeout: 100ms}")
     }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("HTTP/1.0 and unusual targets")
 struct VersionTests {
-    @Test("an HTTP/1.0 client's connection ends after the answer")
+    @Test("an HTTP/1.0 connection closes after the response")
     func http10() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -19,7 +19,7 @@ struct VersionTests {
         }
     }
 
-    @Test("an HTTP/1.0 client may ask for its connection to be kept")
+    @Test("an HTTP/1.0 client can request keep-alive")
     func http10KeepAlive() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in
@@ -75,7 +75,7 @@ struct VersionTests {
         }
     }
 
-    @Test("methods that the node does not know are passed on")
+    @Test("unknown methods are forwarded")
     func unknownMethod() async throws {
         let backend = try Backend.answering()
         try await serve(backend) { node in

@@ -4,7 +4,7 @@ import Testing
 @Suite struct BundleTreeTests {
     private let names = (0..<100).map { "node-\($0)" }
 
-    @Test("each of 100 nodes gives a bundle to two at most, and all are within six steps of the origin")
+    @Test("each of 100 nodes uploads to at most two, and all are within six hops of the origin")
     func shape() {
         let ways = names.map { BundleTree.sources(for: $0, origin: "node-57", takers: names.shuffled()) }
         let asked = ways.filter { !$0.isEmpty }
@@ -12,7 +12,7 @@ import Testing
         #expect(Dictionary(grouping: asked, by: \.[0]).values.map(\.count).max() == 2)
     }
 
-    @Test("a new node asks the others where the origin has gone")
+    @Test("a new node fetches from other participants if the origin is gone")
     func withoutOrigin() {
         #expect(BundleTree.sources(for: "c", origin: nil, takers: ["a", "b"]) == ["a"])
     }

@@ -4,7 +4,7 @@ import Testing
 @testable import Rollouts
 
 @Suite struct RolloutCourseTests {
-    @Test("one host takes it first, then one of each further zone, then the others")
+    @Test("a rollout goes to one host, then one per remaining zone, then the rest")
     func steps() throws {
         var stage = RolloutStage(zones: ["x", "x", "x", "y", "y", "y", "z", "z", "z"])
         try stage.begin("good")
@@ -17,7 +17,7 @@ import Testing
         #expect(stage.current?.state == .done && stage.served == ["good"])
     }
 
-    @Test("an error on one host keeps all from taking it, and names that host")
+    @Test("a validation error on one host stops the rollout and names that host")
     func invalid() throws {
         var stage = RolloutStage()
         stage.harms["bad"] = .isInvalid(host: "c")
@@ -26,7 +26,7 @@ import Testing
         #expect(stage.current?.reasons == ["c: site.yaml:3: error"] && stage.hosts(thatServed: "bad").isEmpty)
     }
 
-    @Test("a harmful one is met on one host alone, which goes back to the one before")
+    @Test("a harmful revision reaches only the canary, which rolls back")
     func harmful() throws {
         let harms: [(RolloutStage.Harm, String)] = [
             (.fails(0.05), "requests failed"), (.refuses(0.2), "were refused"), (.slows(0.5), "took more than"),
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test("without enough requests nothing is passed")
+    @Test("a rollout with too few requests is abandoned")
     func idle() throws {
         var stage = RolloutStage(traffic: .init(rate: 0.2))
         try stage.begin("unknown")
@@ -57,7 +57,7 @@ import Testing
         #expect(stage.current?.reasons.first?.contains("too few to judge") == true)
     }
 
-    @Test("a host without the key is left out, and a second command is refused while one runs")
+    @Test("a host without a rollout section is skipped, and a concurrent rollout is rejected")
     func others() throws {
         var stage = RolloutStage()
         stage.nodes["a"]?.standing.takesPart = false
@@ -67,7 +67,7 @@ import Testing
         #expect(stage.hosts(thatServed: "good") == ["b", "c"])
     }
 
-    @Test("the book keeps ten rollouts and the one that is served, and is read as it was written")
+    @Test("the history keeps ten rollouts plus the served one, and round-trips")
     func book() throws {
         var stage = RolloutStage()
         stage.harms["bad"] = .isInvalid(host: "a")

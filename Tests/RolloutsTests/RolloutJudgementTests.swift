@@ -2,9 +2,9 @@ import Testing
 
 @testable import Rollouts
 
-/// How often noise stops a good configuration, and how often a bad one passes; it prints the table of the manual.
+/// Measures the false positive and false negative rates of canary analysis, and prints the table for the manual.
 @Suite struct RolloutJudgementTests {
-    /// `rate`: Requests a second at a host; `failing`: the share of them that fails anyway.
+    /// `rate` is the requests per second per host, and `failing` is the baseline failure rate.
     @Test(arguments: [(1.0, 0.002), (10, 0.002), (10, 0.05), (200, 0.002), (200, 0.05)])
     func mistakes(rate: Double, failing: Double) throws {
         let seeds = RolloutStage.seeds(8)
@@ -22,7 +22,7 @@ import Testing
             "\(rate)/s, \(failing) fail anyway: of \(seeds.count), \(stopped) good ones stopped and \(passed) bad ones passed"
         )
         #expect(stopped <= seeds.count / 50)
-        // Twice the usual failures are hard to tell from chance among a few hundred requests.
+        // A doubled failure rate is hard to distinguish from noise in a few hundred requests.
         #expect(passed <= seeds.count / (failing > 0.01 && rate < 100 ? 4 : 20))
     }
 }

@@ -7,7 +7,7 @@ import Testing
     private static let zones = ["x", "x", "y", "y"]
 
     @Test(
-        "whichever node dies in whichever step, the others come to one configuration, and it follows when it is back",
+        "if any node dies in any step, the others converge and it catches up on restart",
         arguments: 0...4
     )
     func deaths(step: Int) throws {
@@ -20,7 +20,7 @@ import Testing
             stage.nodes[victim]?.isAlive = false
             stage.settle()
             #expect(stage.served.count == 1)
-            // A host that dies with the new configuration may have died of it.
+            // A host that dies with the new revision may have died because of it.
             if isFirst { #expect(stage.served == [""]) } else if !isWatched { #expect(stage.served == ["good"]) }
             let served = stage.served
             stage.restart(victim)
@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    @Test("of two that begin at once, one holds everywhere")
+    @Test("one of two concurrent rollouts wins everywhere")
     func twoAtOnce() throws {
         for seed in RolloutStage.seeds(5) {
             var stage = RolloutStage(zones: Self.zones, seed: seed)
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test("after a split the higher number holds, and of equal numbers that of the larger side", arguments: [1, 2])
+    @Test("after a partition the higher number wins, and on a tie the larger side", arguments: [1, 2])
     func rule(rolloutsOfSmallSide: Int) throws {
         var stage = RolloutStage(zones: Self.zones)
         stage.nodes["a"]?.side = 1
@@ -57,7 +57,7 @@ import Testing
         #expect(stage.served == [rolloutsOfSmallSide == 1 ? "large" : "small"])
     }
 
-    @Test("what one side has rejected goes back on the side that has completed it")
+    @Test("a rejection on one side rolls back the side that completed")
     func rejectionHolds() throws {
         var stage = RolloutStage(zones: Self.zones)
         try stage.begin("new", watch: 0)
@@ -71,11 +71,11 @@ import Testing
         #expect(stage.served == [""])
     }
 
-    @Test("after any splits, deaths and commands, all hosts serve one configuration, and no harmful one")
+    @Test("after random partitions, crashes and commands, all hosts converge on a harmless revision")
     func disorder() {
         for seed in RolloutStage.seeds(12) {
             var stage = RolloutStage(zones: Self.zones + ["z"], seed: seed)
-            // A member of an earlier release is asked nothing.
+            // A member on an older release is never contacted.
             stage.nodes["e"]?.side = -1
             let names = ["a", "b", "c", "d"]
             for round in 0..<30 {

@@ -3,25 +3,26 @@ import Glibc
 import Rollouts
 import Testing
 
-/// Hosts with one node each on a virtual clock, which exchange their books as `RolloutService` does, and get requests.
+/// Simulates single-node hosts on a virtual clock, which receive traffic and sync their histories like
+/// `RolloutService`.
 struct RolloutStage {
-    /// What clients send to each host, and how that fares with a good configuration.
+    /// Each host's traffic and its outcomes under a good configuration.
     struct Traffic {
-        /// Requests a second at a host.
+        /// Requests per second per host.
         var rate = 50.0
-        /// The share that fails anyway.
+        /// The baseline failure rate.
         var failing = 0.002
-        /// The chance that a host has a second in which a third of its requests fail.
+        /// The probability that a third of a host's requests fail in a given second.
         var hiccups = 0.002
     }
 
-    /// What a configuration does to a host that serves it.
+    /// The harmful effect of a configuration on a host.
     enum Harm {
-        /// A further share of the requests.
+        /// The additional fraction of requests affected.
         case fails(Double), refuses(Double), slows(Double)
         case getsNoRequests
         case losesBackend
-        /// The check of this host finds an error.
+        /// Validation fails on this host.
         case isInvalid(host: String)
     }
 
@@ -29,27 +30,29 @@ struct RolloutStage {
         var machine: RolloutMachine
         var standing = Standing()
         var isAlive = true
-        /// Nodes of one side reach one another.
+        /// The network partition.
+        ///
+        /// Only nodes on the same side can communicate.
         var side = 0
-        /// How far its clocks are ahead, in milliseconds.
+        /// The clock skew in milliseconds.
         var skew: UInt64
-        /// Hashes of all that it has ever served.
+        /// The hashes of all revisions that the node has served.
         var history: Set<String> = []
     }
 
-    /// How many seeds a test tries: `APUS_SIMULATION_SEEDS`, or a usual number.
+    /// The seeds to test, whose count is `APUS_SIMULATION_SEEDS` or the given default.
     static func seeds(_ usual: UInt64) -> ClosedRange<UInt64> {
         1...(getenv("APUS_SIMULATION_SEEDS").flatMap { UInt64(String(cString: $0)) } ?? usual)
     }
 
     var nodes: [String: Node] = [:]
     var traffic: Traffic
-    /// By the hash of the configuration.
+    /// Keyed by configuration hash.
     var harms: [String: Harm] = [:]
     var random: SeededGenerator
     private(set) var seconds: UInt64 = 0
 
-    /// Hosts `a`, `b` and so on in these zones, which have had a minute of traffic.
+    /// Creates hosts `a`, `b` and so on in the given zones, warmed up with a minute of traffic.
     init(zones: [String] = ["", "", ""], traffic: Traffic = Traffic(), seed: UInt64 = 1) {
         (self.traffic, random) = (traffic, SeededGenerator(seed: seed))
         for (name, zone) in zip("abcdefghijklmnop".map(String.init), zones) {
@@ -65,12 +68,14 @@ struct RolloutStage {
 
     var names: [String] { nodes.keys.sorted() }
 
-    /// The hashes that the living hosts serve; an empty text stands for a host's own file.
+    /// The hashes that live hosts serve.
+    ///
+    /// An empty string means the local file.
     var served: Set<String> {
         Set(nodes.values.filter { $0.isAlive && $0.standing.takesPart }.map { $0.standing.serves?.hash ?? "" })
     }
 
-    /// The rollout that holds for the first living node.
+    /// The first live node's current rollout.
     var current: Rollout? { names.compactMap { nodes[$0] }.first(where: \.isAlive)?.machine.book.current }
 
     func hosts(thatServed hash: String) -> [String] { names.filter { nodes[$0]?.history.contains(hash) == true } }
@@ -81,7 +86,9 @@ struct RolloutStage {
 
     private func now(at name: String) -> UInt64 { seconds * 1_000 + (nodes[name]?.skew ?? 0) }
 
-    /// An operator's command at a node; `isAnnounced`: Whether the others hear of it before anything else happens.
+    /// Starts a rollout at a node.
+    ///
+    /// If `isAnnounced`, the other nodes learn of it immediately.
     mutating func begin(_ hash: String, at name: String = "a", watch: UInt64 = 60, isAnnounced: Bool = true) throws {
         var draft = Rollout()
         (draft.id, draft.edition.hash, draft.wish.watch) = (random.next(), hash, watch * 1_000)
@@ -91,7 +98,7 @@ struct RolloutStage {
         if isAnnounced { _ = ask(reached(from: name), by: name) }
     }
 
-    /// Starts a node anew with the book on its disk.
+    /// Restarts a node with its persisted history.
     mutating func restart(_ name: String) {
         guard var node = nodes[name] else { return }
         node.machine = RolloutMachine(host: name, book: node.machine.book, now: now(at: name))
@@ -100,7 +107,7 @@ struct RolloutStage {
         nodes[name] = node
     }
 
-    /// Runs until the living nodes of each side have one book without a running rollout, and serve by it.
+    /// Runs until the live nodes of each partition agree on a finished rollout and serve its result.
     mutating func settle(sourceLocation: SourceLocation = #_sourceLocation) {
         run(sourceLocation: sourceLocation) { stage in
             stage.names.allSatisfy { name in
@@ -111,7 +118,7 @@ struct RolloutStage {
         }
     }
 
-    /// The test fails where that takes more than an hour.
+    /// Runs until a condition holds, and fails after one simulated hour.
     mutating func run(sourceLocation: SourceLocation = #_sourceLocation, until isOver: (Self) -> Bool) {
         for _ in 0..<3_600 {
             if isOver(self) { return }
@@ -167,7 +174,7 @@ struct RolloutStage {
 
     mutating func draw(below limit: Int) -> Int { Int.random(in: 0..<limit, using: &random) }
 
-    /// One second of requests.
+    /// Simulates one second of requests.
     private mutating func request(at node: inout Node) {
         var (rate, failing, refused, slow) = (traffic.rate, traffic.failing, 0.01, 0.02)
         node.standing.now.backendsDown = 0
@@ -189,7 +196,7 @@ struct RolloutStage {
         node.standing.now.outcomes.durations[node.standing.now.outcomes.durations.count - 3] += late
     }
 
-    /// By the inverse of the distribution function, for means up to some hundreds.
+    /// Draws a Poisson sample by inverse transform, for means up to a few hundred.
     private mutating func poisson(_ mean: Double) -> Int {
         var (count, chance, rest) = (0, exp(-mean), Double.random(in: 0..<1, using: &random))
         while rest > chance, chance > 0 {

@@ -7,7 +7,7 @@ import Testing
         return TextDifference.lines(from: bytes(old), to: bytes(new))
     }
 
-    @Test("hunks are those of diff -u")
+    @Test("hunks match diff -u")
     func hunks() {
         #expect(lines("abc", "abc").isEmpty)
         #expect(lines("", "ab") == ["@@ -0,0 +1,2 @@", "+a", "+b"])

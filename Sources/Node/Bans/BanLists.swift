@@ -7,13 +7,17 @@ import NIOConcurrencyHelpers
 import NIOPosix
 import Routing
 
-/// Reads lists of addresses anew: a file when it has changed, a URL at its interval; one that cannot be read keeps its entries.
+/// Reloads IP lists: files when they change, and URLs at their interval.
+///
+/// A list that fails to load keeps its entries.
 final class BanLists: Sendable {
-    /// After how long a URL that has failed is asked again, unless its interval is shorter.
+    /// The delay before retrying a failed URL, unless its interval is shorter.
     private static let retryTime = Duration.seconds(60)
 
     private struct Reading {
-        /// Which object has the entries: a list that a reload has brought back has none.
+        /// The list object that was loaded.
+        ///
+        /// If a reload re-adds a list, the object is new and empty.
         var list: AddressList
         var stamp: FileStamp?
         var due = ContinuousClock.now
@@ -24,7 +28,7 @@ final class BanLists: Sendable {
     private let book: BanBook
     private let client: ListClient
     private let logger: Logger
-    /// By place.
+    /// Keyed by file path or URL.
     private let readings = NIOLockedValueBox<[String: Reading]>([:])
 
     init(_ book: BanBook, client: ListClient, logger: Logger) {
@@ -39,7 +43,7 @@ final class BanLists: Sendable {
         }
     }
 
-    /// Reads a list if that is due.
+    /// Reloads a list if a refresh is due.
     func refresh(_ source: BanList) async {
         let list = self.book.list(source)
         let begun = self.readings.withLockedValue { readings -> Reading? in
@@ -62,7 +66,7 @@ final class BanLists: Sendable {
         self.readings.withLockedValue { [next] in $0[source.place] = next }
         guard let error = next.error, error != begun.error, !Task.isCancelled else { return }
         self.logger.error(
-            "a list of addresses cannot be read; going on with its last entries",
+            "cannot load IP list; keeping its previous entries",
             metadata: ["list": "\(source.name)", "reason": "\(error)"]
         )
     }
@@ -70,7 +74,7 @@ final class BanLists: Sendable {
     private static func read(_ path: String, after former: Reading) -> Reading {
         var next = former
         next.stamp = FileStamp(path: path)
-        // Whoever writes it may not have finished.
+        // Skip a file that is unchanged or may still be being written.
         if next.stamp != nil, next.stamp == former.stamp || former.stamp != nil && next.stamp?.isFresh == true {
             return former
         }
@@ -83,7 +87,7 @@ final class BanLists: Sendable {
         return next
     }
 
-    /// Returns why the list has stayed as it was.
+    /// Downloads a list, and returns the error message on failure.
     private func fetch(_ remote: Pool.RemoteList, into list: AddressList) async -> String? {
         switch await self.client.fetch(remote, remote.headers.map { ($0.name, $0.value) }) {
         case .failed(let reason): return reason
@@ -94,7 +98,7 @@ final class BanLists: Sendable {
             } catch {
                 return (error as? AddressList.Fault)?.text ?? "\(error)"
             }
-        case .answer(let status, _, _): return "is answered with status \(status)"
+        case .answer(let status, _, _): return "returned status \(status)"
         }
     }
 }

@@ -8,7 +8,7 @@ import ServiceLifecycle
 import Sharing
 import Statistics
 
-/// Shares bans and offenses with the members, keeps bans on disk, and carries out operators' commands about them.
+/// Shares bans and offenses with other members, persists bans, and executes ban commands.
 final class BanService: Service {
     private static let topic = MemberQuestions.Topic("offenses")
 
@@ -25,7 +25,9 @@ final class BanService: Service {
     private let questions: MemberQuestions
     private let logger: Logger
 
-    /// `configuration`: Gives the one in force.
+    /// Creates the service.
+    ///
+    /// `configuration` returns the active configuration.
     init(
         _ book: BanBook,
         _ part: Node.ClusterPart,
@@ -47,7 +49,7 @@ final class BanService: Service {
 
     private var sources: [BanList] { self.configuration().listeners.flatMap(\.bans).flatMap(\.lists) }
 
-    /// Reads the bans that were kept and the lists in files, before the node takes requests.
+    /// Loads persisted bans and file-based lists before the node accepts requests.
     func restore() async {
         await self.keepers.clients.restore()
         await self.keepers.networks.restore()
@@ -61,7 +63,7 @@ final class BanService: Service {
                 group.addTask { await self.keepers.networks.run() }
                 var rounds = 0
                 repeat {
-                    // A server that is slow must not hold up the other lists.
+                    // A slow server must not delay the other lists.
                     for source in self.sources { group.addTask { await self.lists.refresh(source) } }
                     self.logNewBans()
                     rounds += 1
@@ -77,7 +79,7 @@ final class BanService: Service {
         _ = await self.questions.ask(Self.topic, message, for: NoContent.self)
     }
 
-    /// The level is `info`: the page shows higher ones to everybody who may see it.
+    /// Logs new bans at `info`, because the dashboard shows higher levels to every viewer.
     private func logNewBans() {
         for ban in self.book.takeNewBans().map({ BanReport($0) }) {
             let seconds = Int(ban.until - ban.since)
@@ -88,7 +90,7 @@ final class BanService: Service {
         }
     }
 
-    /// How many bans and limits hold.
+    /// The number of active bans and rate limits.
     var count: Int {
         var count = 0
         self.withRecords { count += $0.count }
@@ -134,11 +136,11 @@ extension BanService: BanDesk {
 
     func carryOut(_ order: BanOrder) async -> CommandOutcome {
         guard let subject = BanSubject(order.client) else {
-            return .missing("\(order.client.prefix(64)) is no address, no network and no key as apus bans shows them")
+            return .missing("\(order.client.prefix(64)) is not an address, a network or a key listed by apus bans")
         }
         let now = WallClock.milliseconds
         if order.duration == nil, self.book.table(of: subject)[subject.key] == nil {
-            return .missing("\(subject.text) has no ban of its own; apus bans \(subject.text) shows what holds for it")
+            return .missing("\(subject.text) is not banned directly; apus bans \(subject.text) shows matching bans")
         }
         if order.duration != nil, let obstacle = self.obstacle(to: subject, order) { return .conflict(obstacle) }
         let end = now + (order.duration?.nanoseconds ?? 0) / 1_000_000
@@ -146,29 +148,29 @@ extension BanService: BanDesk {
         let record = self.book.set(subject, until: end, limit: order.limit ?? 0, reason: reason, now: now)
         let keeper = self.book.table(of: subject) === self.book.clients ? self.keepers.clients : self.keepers.networks
         self.logger.info(
-            order.duration == nil ? "ban taken back" : "client banned",
+            order.duration == nil ? "ban removed" : "client banned",
             metadata: ["client": "\(subject.text)", "reason": "\(reason)"]
         )
         await keeper.send(record.map { [$0] } ?? [])
         return await keeper.write().map { .notKept($0) } ?? .done
     }
 
-    /// Why somebody may not be banned.
+    /// Returns the reason a client may not be banned, if any.
     private func obstacle(to subject: BanSubject, _ order: BanOrder) -> String? {
         guard case .network(let network) = subject else {
-            return order.limit == nil ? nil : "a key can be banned, and not limited"
+            return order.limit == nil ? nil : "a key can be banned but not rate-limited"
         }
         if let own = order.own.compactMap({ IPAddress($0) }).first(where: network.contains) {
-            return "\(subject.text) would lock out \(own.text), which gives this command"
+            return "\(subject.text) would lock out \(own.text), which sent this command"
         }
         guard network.prefix >= (network.address.isIPv4 ? 104 : 16) else {
-            return "\(subject.text) is too large; a network has a prefix of 8 bits at least, and of 16 for IPv6"
+            return "\(subject.text) is too large; the shortest allowed prefix is /8 for IPv4 and /16 for IPv6"
         }
         let configuration = self.configuration()
         let spared = [
-            ("is in the except of a ban", configuration.neverBanned),
+            ("is in a ban's except list", configuration.neverBanned),
             (
-                "is a proxy or a front of a listener",
+                "is a trusted proxy of a listener",
                 configuration.listeners.flatMap { $0.trustedProxies + $0.acceptProxy }
             ),
         ]

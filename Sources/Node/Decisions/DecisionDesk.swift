@@ -4,7 +4,7 @@ import Control
 import Discovery
 import Gossip
 
-/// All decisions of operators that hold, for the admin API.
+/// Lists and removes overrides for the admin API.
 struct DecisionDesk: Sendable {
     let cluster: ClusterService
     let discovery: Discovery
@@ -19,15 +19,15 @@ struct DecisionDesk: Sendable {
         }
     }
 
-    /// Takes back all that was decided about a backend.
+    /// Removes all overrides of a backend.
     func takeBack(pool: String, backend: String) async -> CommandOutcome {
         let subjects = await self.cluster.decisions().map(\.subject).filter { $0.pool == pool && $0.backend == backend }
         guard !subjects.isEmpty else {
-            return .missing("nothing is decided about \(pool)/\(backend); apus decisions lists what is")
+            return .missing("\(pool)/\(backend) has no overrides; see apus overrides")
         }
         for subject in subjects {
             guard await self.cluster.decide(subject, value: nil) else {
-                return .unavailable("the node is starting or ending")
+                return .unavailable("the node is starting or shutting down")
             }
         }
         for kind in Set(subjects.map(\.property.kind)) {

@@ -7,7 +7,7 @@ import NIOCore
 import ServiceLifecycle
 import Synchronization
 
-/// Ends decisions about backends that have left the lists which pools are made from.
+/// Removes the overrides of backends that service discovery no longer lists.
 final class DecisionReview: Service {
     private static let interval = Duration.seconds(1)
 
@@ -21,10 +21,10 @@ final class DecisionReview: Service {
         self.logger = logger
     }
 
-    /// Sets where decisions are made.
+    /// Sets the cluster service that stores the overrides.
     func use(_ cluster: ClusterService) { self.cluster.withLock { $0 = cluster } }
 
-    /// Another member's report has come.
+    /// Records a load report from another member.
     func heard(_ report: LoadReport, at now: Duration) { self.state.withLock { $0.heard(report.counts, at: now) } }
 
     func run() async throws {
@@ -40,15 +40,15 @@ final class DecisionReview: Service {
         for subject in self.state.withLock({ $0.review(gone, at: now) }) {
             guard await cluster.decide(subject, value: nil) else { continue }
             self.logger.notice(
-                "a decision has ended, since the lists have left the backend out",
+                "override removed: the backend is no longer discovered",
                 metadata: ["pool": "\(subject.pool)", "backend": "\(subject.backend)"]
             )
         }
     }
 
-    /// The subjects of decisions that end with their backend, and whose backend this node's lists do not have now.
+    /// Returns the overrides that end with their backend and whose backend this node no longer discovers.
     private func gone(of decisions: [Decision]) -> [Decision.Subject: BackendKey] {
-        // What operators have added is in no list.
+        // Backends added by operators never come from discovery.
         let ending = decisions.filter { !$0.isKept && ($0.kind == .override || $0.value == Decision.removed) }
         var gone: [Decision.Subject: BackendKey] = [:]
         for (pool, decisions) in Dictionary(grouping: ending, by: \.subject.pool) {

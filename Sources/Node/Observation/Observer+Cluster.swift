@@ -4,26 +4,24 @@ import Control
 import Gossip
 import Statistics
 
-/// The picture of the whole cluster, or of one member.
+/// Aggregates statistics for the whole cluster or one member.
 extension Observer {
-    /// The node that is asked for the picture.
+    /// The node that handles an overview request.
     struct Asked: Sendable {
         var name: String
-        /// nil at a node without a cluster.
+        /// Nil on a standalone node.
         var cluster: ClusterService?
-        /// The members when there is no cluster.
+        /// Creates the only member report of a standalone node.
         var alone: @Sendable (_ inFlight: Int) -> MemberReport
     }
 
-    /// Puts the picture together.
-    ///
-    /// Returns nil when a member is asked for that is not known.
+    /// Builds the cluster overview, or returns nil if the requested member is unknown.
     func overview(_ question: OverviewQuestion, at asked: Asked) async -> Overview? {
         async let ownReport = self.report()
         async let round = self.replies(question.member, at: asked)
         let cluster = await asked.cluster?.report()
         var own = await ownReport
-        // The name under which it takes part, should another node have its own.
+        // Use the node's name in the cluster, which differs after a name conflict.
         let name = cluster?.members.first(where: \.isOwn)?.identity.name ?? asked.name
         var overview = Overview()
         overview.node = name
@@ -58,10 +56,10 @@ extension Observer {
         return await Replies.ask([member], by: cluster)
     }
 
-    /// Milliseconds after which all nodes have noted a step.
+    /// The delay in milliseconds after which all nodes have recorded a history step.
     private static let settlingTime: UInt64 = 1_500
 
-    /// What happened in the last quarter of an hour.
+    /// Returns the traffic history of the last 15 minutes.
     func courses(_ question: CourseQuestion, at asked: Asked) async -> Courses {
         let after = question.after / UInt64(History.stepSeconds)
         // A step is numbered by the time of its beginning, but reported with the time of its end.
@@ -80,7 +78,7 @@ extension Observer {
             }
             courses.add(other)
         }
-        // Some members may not have noted the last step yet, so it is reported with the next ones.
+        // Some members may not have recorded the latest step yet, so leave it for the next query.
         let settled = max(Self.settlingTime, WallClock.milliseconds) - Self.settlingTime
         courses.cut(from: settled / (UInt64(History.stepSeconds) * 1_000))
         return courses
@@ -88,7 +86,7 @@ extension Observer {
 }
 
 extension [MemberReport] {
-    /// Gives members the traffic that they reported themselves, so that it adds up to the whole; gossip has older numbers.
+    /// Replaces the older gossiped traffic figures with those the members just reported, so they add up to the total.
     fileprivate mutating func setTraffic(_ reported: [(name: String, traffic: Tally)]) {
         let traffic = Dictionary(reported, uniquingKeysWith: { first, _ in first })
         for index in self.indices {

@@ -8,48 +8,53 @@ import Proxy
 import ServiceLifecycle
 import Statistics
 
-/// Reads the data plane's counters every five seconds, and more often while somebody watches; answers members that ask for them.
+/// Samples the data plane's counters and serves them to other members.
+///
+/// It samples every five seconds, and more often while a client is watching.
 final class Observer: Service {
-    /// How old numbers may be that are sent to somebody who watches, by what it costs to read them: thousands of backends would
-    /// keep a good part of a processor busy each second.
+    /// The maximum age of statistics sent to a watching client, scaled by the cost of sampling.
+    ///
+    /// Sampling thousands of backends every second would use much of a CPU.
     static func ageMax(cost: Duration) -> Duration { min(.seconds(5), max(.milliseconds(900), cost * 20)) }
-    /// How long somebody counts as watching after a question.
+    /// How long a client counts as watching after a query.
     private static let watchTime = Duration.seconds(30)
-    /// Milliseconds of a step of the history.
+    /// The length of a history step in milliseconds.
     private static let step = UInt64(History.stepSeconds) * 1_000
 
     private struct State {
         var readings = Readings()
         var history = History()
-        /// With the present rates as its traffic; nil while nobody watches.
+        /// The full report with current rates, or nil while no client is watching.
         var report: NodeReport?
-        /// What a member gets at its first question meanwhile.
+        /// The compact report kept while no client is watching, used for a member's first query.
         ///
-        /// Its pools, some at a time, and then the rest, each packed as a report with counts. Pools that never had a request have no
-        /// backends there.
+        /// It consists of batches of pools followed by the rest, each packed as a report with counters. Pools that
+        /// never had a request omit their backends.
         var packed: [[UInt8]] = []
-        /// Until when somebody counts as watching.
+        /// The time until which a client counts as watching.
         var watchedUntil = Duration.zero
-        /// The reading of the counters that is under way; all who ask meanwhile wait for it.
+        /// The sample in progress, which concurrent callers share.
         var look: Task<Void, Never>?
-        /// How long the last one took.
+        /// The duration of the last sample.
         var cost = Duration.zero
     }
 
     private let proxy: ProxyServer
     private let state = NIOLockedValueBox(State())
-    /// What is wrong with what others than the configuration file add.
+    /// The errors of configuration sources other than the main file.
     let faults = NIOLockedValueBox<[OriginFault]>([])
-    /// What other members answered last.
+    /// The latest reports from other members.
     let replies = Replies()
 
     /// The monotonic time.
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
-    /// Begins with ``run()``, or when somebody asks.
+    /// Creates a sampler, which starts with ``run()`` or the first query.
     init(of proxy: ProxyServer) { self.proxy = proxy }
 
-    /// Notes each step of the history when it is over; all nodes do so at the same moments of the wall clock.
+    /// Records each history step as it ends.
+    ///
+    /// All nodes do so at the same wall clock times.
     func run() async throws {
         await cancelWhenGracefulShutdown {
             while !Task.isCancelled {
@@ -65,27 +70,27 @@ final class Observer: Service {
         }
     }
 
-    // MARK: Looking
+    // MARK: Sampling
 
-    /// This node's report, at most a second old where it has few backends.
+    /// Returns this node's report, which is at most a second old if it has few backends.
     func report() async -> NodeReport {
         if self.noteWatcher() { await self.look() }
-        // That look may have begun while nobody watched.
+        // That sample may have started before the client began watching.
         if self.state.withLockedValue({ $0.report == nil }) { await self.look() }
         return self.present
     }
 
-    /// What happened here in the last quarter of an hour.
+    /// Returns this node's traffic history of the last 15 minutes.
     ///
-    /// `shift`: How many steps later they count for who asks.
+    /// `shift` offsets the steps to match the requester's clock.
     func courses(of backend: TallySubject?, after step: UInt64, shift: Int64 = 0) -> Courses {
         self.state.withLockedValue { $0.history }.courses(of: backend, after: step, shift: shift)
     }
 
-    /// Answers another member; nil for a question that makes no sense.
+    /// Handles another member's statistics query, or returns nil if it is malformed.
     ///
-    /// The event loop of the cluster cannot wait for a reading, so a member gets the last numbers, and newer ones when it asks
-    /// again.
+    /// The cluster's event loop cannot wait for a sample, so the member gets the latest statistics now and fresher ones
+    /// on its next query.
     func answer(_ question: [UInt8]) -> [UInt8]? {
         guard let question = Packer.value(MemberQuestion.self, in: question) else { return nil }
         switch question.content {
@@ -101,7 +106,7 @@ final class Observer: Service {
         }
     }
 
-    /// Notes that somebody has asked for the report; returns whether it has to be read anew.
+    /// Records that a client is watching, and returns whether a new sample is needed.
     private func noteWatcher() -> Bool {
         self.state.withLockedValue { state in
             state.watchedUntil = Self.now + Self.watchTime
@@ -121,7 +126,7 @@ final class Observer: Service {
     }
 
     private static func pack(_ report: NodeReport) -> [UInt8] {
-        // Without the room that the bytes have gained while they grew.
+        // Copy the array to drop its spare capacity.
         Packer.bytes(report).withUnsafeBufferPointer { Array($0) }
     }
 
@@ -133,7 +138,9 @@ final class Observer: Service {
         return report
     }
 
-    /// Reads the data plane's counters; callers that come while this is under way wait for the same reading.
+    /// Samples the data plane's counters.
+    ///
+    /// Concurrent callers share one sample.
     private func look() async {
         let look = self.state.withLockedValue { state in
             let look = state.look ?? Task { await self.lookAlone() }

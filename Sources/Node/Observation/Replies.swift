@@ -2,14 +2,13 @@ import Cluster
 import NIOConcurrencyHelpers
 import Statistics
 
-/// What other members answered to the question for their numbers: asked once a second, however many watch.
+/// Caches the other members' statistics, so they are queried about once a second however many clients watch.
 final class Replies: Sendable {
     /// The members' reports, and which members did not send any.
     struct Round: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
-        /// Members that did not answer.
         var silent: [String] = []
-        /// Members whose releases do not report numbers.
+        /// Members whose release is too old to report statistics.
         var older: [String] = []
     }
 
@@ -17,7 +16,7 @@ final class Replies: Sendable {
 
     private let last = NIOLockedValueBox<(time: Duration, round: Task<Round, Never>)?>(nil)
 
-    /// Asks all other members, unless that was done a moment ago.
+    /// Queries all other members, unless a recent result is cached.
     func all(by cluster: ClusterService) async -> Round {
         let now = Observer.now
         let round = self.last.withLockedValue { last in
@@ -29,7 +28,7 @@ final class Replies: Sendable {
         return await round.value
     }
 
-    /// Asks some members, or all.
+    /// Queries the named members, or all if `names` is nil.
     static func ask(_ names: Set<String>?, by cluster: ClusterService) async -> Round {
         let question = Packer.bytes(MemberQuestion(.numbers))
         var round = Round()

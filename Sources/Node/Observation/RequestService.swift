@@ -5,15 +5,15 @@ import Proxy
 import ServiceLifecycle
 import Statistics
 
-/// Keeps the top lists of the last minutes and the watches of those who follow requests, and asks the members for theirs.
+/// Maintains the recent top lists and the watches of `apus tail`, and aggregates them across members.
 final class RequestService: Service {
     private static let topics = (requests: MemberQuestions.Topic("requests"), top: MemberQuestions.Topic("top"))
-    /// Between two readings of the event loops' counts.
+    /// The interval for collecting counts from the event loops.
     private static let interval = Duration.seconds(2)
-    /// A watch ends when nobody has asked for so long.
+    /// A watch ends if it is not polled for this long.
     private static let watchTime = Duration.seconds(5)
     private static let watchesMax = 32
-    /// Texts of each kind and minute that a member is told.
+    /// The maximum number of entries per list and minute sent to another member.
     private static let toldMax = 100
 
     private let proxy: ProxyServer
@@ -46,7 +46,7 @@ final class RequestService: Service {
         self.minutes.withLockedValue { $0.add(traffic, minute: WallClock.milliseconds / 60_000) }
     }
 
-    /// This node's requests for a watch, which begins with the first question.
+    /// Returns this node's requests for a watch, starting the watch on the first poll.
     private func own(_ filter: RequestFilter) -> RequestSample {
         let watch = self.watches.withLockedValue { watches -> RequestWatch? in
             let known = watches[filter]?.watch

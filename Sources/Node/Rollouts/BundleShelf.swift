@@ -5,25 +5,25 @@ import NIOPosix
 import Rollouts
 import Statistics
 
-/// Holds packed bundles while they pass between an operator, the members and the disk.
+/// Caches packed bundles in transit between the operator, other members and the disk.
 ///
-/// A node gives out what it has got so far, and no more than 32 MiB a second: so a large bundle spreads along the ``BundleTree``, and
-/// gossip, which has the same event loop, goes on.
+/// A node serves partial bundles, at up to 32 MiB per second. A large bundle thus spreads along the ``BundleTree``
+/// without starving gossip, which shares the event loop.
 final class BundleShelf: Sendable {
     private static let topic = MemberQuestions.Topic("bundle", isPatient: true)
     private static let partSize = 256 << 10
-    /// Bundles that are held at a time, and for how long after their last use.
+    /// The maximum number of cached bundles, and their lifetime after the last use.
     private static let limits = (count: 4, time: Duration.seconds(30))
-    /// How long a bundle that is on the disk stays in memory after a member got a part of it.
+    /// How long a bundle that is on disk stays in memory after a member fetched a chunk.
     private static let storedTime = Duration.seconds(2)
-    /// How long a member is asked in vain before the next one is.
+    /// How long to wait for progress from one member before trying the next.
     private static let sourcePatience = Duration.seconds(5)
 
     private struct Part: Packable, Sendable {
         var hash = ""
         var offset = 0
         var bytes: [UInt8] = []
-        /// In an answer: whether the bundle ends with these bytes.
+        /// In a response, whether this is the final chunk.
         var isLast = false
 
         mutating func pack(_ packer: inout Packer) {
@@ -39,7 +39,7 @@ final class BundleShelf: Sendable {
         var isWhole = false
         var isStored = false
         var used = ContinuousClock.now
-        /// When a member last got a part of it; nil for never.
+        /// The last time a member fetched a chunk, if ever.
         var given: ContinuousClock.Instant?
 
         var isNeeded: Bool {
@@ -64,14 +64,14 @@ final class BundleShelf: Sendable {
         questions.answer(Self.topic) { (asked: Part) in self.part(asked) }
     }
 
-    /// Lets go of the bundles that nobody has used for a while, but for these where the disk does not have them.
+    /// Evicts idle bundles, except those in `hashes` that are not on disk.
     func sweep(keeping hashes: Set<String>) {
         self.state.withLockedValue {
             $0.held = $0.held.filter { $0.value.isNeeded || hashes.contains($0.key) && !$0.value.isStored }
         }
     }
 
-    /// The disk has a bundle now, so that it needs no memory once members have stopped asking for it.
+    /// Marks a bundle as written to disk, so it can be evicted once members stop fetching it.
     func noteStored(_ hash: String) {
         self.state.withLockedValue { state in
             state.held[hash]?.isStored = true
@@ -79,19 +79,19 @@ final class BundleShelf: Sendable {
         }
     }
 
-    /// Adds the next bytes of a bundle; those that it has already change nothing.
+    /// Appends a chunk to a bundle, ignoring bytes that were already received.
     func add(_ bytes: [UInt8], at offset: Int, of hash: String) throws(RolloutRefusal) {
         let refusal = self.state.withLockedValue { state -> String? in
             if state.held[hash] == nil, state.held.count >= Self.limits.count {
                 guard let oldest = state.held.filter(\.value.isWhole).min(by: { $0.value.used < $1.value.used }) else {
-                    return "other files are on their way; try again in a minute"
+                    return "too many transfers are in progress; try again in a minute"
                 }
                 state.held[oldest.key] = nil
             }
             var held = state.held.removeValue(forKey: hash) ?? Held()
             defer { state.held[hash] = held }
             held.used = .now
-            guard offset >= 0, offset <= held.bytes.count else { return "a part of the files is missing; try again" }
+            guard offset >= 0, offset <= held.bytes.count else { return "a chunk of the upload is missing; try again" }
             guard offset + bytes.count <= ConfigurationBundle.packedSizeMax else { return "the files are too large" }
             if !held.isWhole { held.bytes += bytes.dropFirst(held.bytes.count - offset) }
             return nil
@@ -99,7 +99,7 @@ final class BundleShelf: Sendable {
         if let refusal { throw RolloutRefusal(refusal) }
     }
 
-    /// A bundle that this node has, in memory or on its disk; bytes that have not its hash are dropped.
+    /// Returns a bundle from memory or disk, discarding data that does not match the hash.
     func own(_ hash: String, isComplete: Bool = true) async -> [UInt8]? {
         let held = self.state.withLockedValue { $0.held[hash] }
         var bytes = held?.isWhole == true ? held?.bytes : nil
@@ -121,9 +121,11 @@ final class BundleShelf: Sendable {
         return bytes
     }
 
-    /// A bundle from wherever it is; nil when no member has given a byte of it for so long.
+    /// Returns a bundle, fetching it from members if needed.
     ///
-    /// `sources`: The members that are asked first, each for a while, since it may be getting the bundle itself.
+    /// Returns nil after `timeout` without progress.
+    ///
+    /// The members in `sources` are tried first, each for a while, because they may still be fetching it themselves.
     func find(_ hash: String, from sources: [String], patience: Duration) async -> [UInt8]? {
         if let own = await self.own(hash, isComplete: false) { return own }
         var (sources, progress, since) = (sources[...], ContinuousClock.now, ContinuousClock.now)
@@ -147,7 +149,9 @@ final class BundleShelf: Sendable {
         return nil
     }
 
-    /// Answers a member; without bytes where this node has none now, or is busy.
+    /// Handles a member's chunk request.
+    ///
+    /// The chunk is empty if this node lacks the data or is rate-limited.
     private func part(_ asked: Part) -> Part {
         let (part, mayRead) = self.state.withLockedValue { state -> (Part, Bool) in
             guard let held = state.held[asked.hash] else {

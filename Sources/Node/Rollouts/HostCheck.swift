@@ -7,15 +7,15 @@ import NIOCore
 import NIOPosix
 import Systemd
 
-/// Checks a shared configuration for the host of a running node: its text, files, ports and names.
+/// Validates a shared configuration on a running node's host, including its files, ports and DNS names.
 struct HostCheck: Sendable {
     let load: SharedConfiguration.Load
     let inherited: [InheritedSocket]
     let lookup: any NameLookup
 
-    /// What is wrong with a part, one error a line.
+    /// Returns the errors in a shared fragment, one per line.
     ///
-    /// `present`: The configuration in force. `instances`: The highest number of an instance on this host.
+    /// `current` is the active configuration, and `instances` is the highest instance number on this host.
     func errors(of part: SharedPart, beside present: Configuration, instances: Int) async -> [String] {
         let configuration: Configuration
         do {
@@ -26,7 +26,7 @@ struct HostCheck: Sendable {
             return (error as? BadConfiguration)?.lines ?? ["error: \(error)"]
         }
         var errors = Reload.fixedKeys(from: present, to: configuration.using(self.inherited)).map {
-            "error: \($0): has changed in the host's own file since the node's start; restart it first"
+            "error: \($0): changed in the host's local file since startup; restart the node first"
         }
         for listener in configuration.listeners
         where listener.address == nil && !self.inherited.contains(where: { $0.name == listener.socket }) {
@@ -52,7 +52,7 @@ struct HostCheck: Sendable {
                 sockets[socket.name, default: []].append(Endpoint(address))
             }
         }
-        // The node, or another instance beside it, has these already.
+        // Ports already bound by this node or another instance on the host.
         let moving =
             [present.admin, present.metrics, present.cluster?.address]
             + present.adminAccess.otherAddresses.map(Optional.some)
@@ -64,29 +64,31 @@ struct HostCheck: Sendable {
         }
     }
 
-    /// Binds an address for a moment, without listening.
+    /// Briefly binds an address without listening, and returns the error if that fails.
     private static func obstacle(at endpoint: Endpoint, isDatagram: Bool) -> String? {
         guard case .ip(let host, let port) = endpoint, let address = try? SocketAddress(ipAddress: host, port: port)
         else { return nil }
         let kind = CInt((isDatagram ? SOCK_DGRAM : SOCK_STREAM).rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let probe = socket(CInt(address.protocol.rawValue), kind, 0)
-        guard probe >= 0 else { return "this host has no such addresses: \(String(cString: strerror(errno)))" }
+        guard probe >= 0 else { return "cannot create a socket: \(String(cString: strerror(errno)))" }
         defer { close(probe) }
         var (one, isAhead): (CInt, Bool) = (1, false)
         if !isDatagram { setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &one, socklen_t(MemoryLayout<CInt>.size)) }
         guard ListeningSocket.bind(probe, to: address, isAhead: &isAhead) != 0 else { return nil }
         let remedy =
-            errno == EACCES ? "let systemd hold it, by /usr/libexec/apus/hold-port" : "free it, or take another port"
+            errno == EACCES ? "let systemd hold it with /usr/libexec/apus/hold-port" : "free it, or use another port"
         return "cannot be bound: \(String(cString: strerror(errno))); \(remedy)"
     }
 
-    // MARK: Folders
+    // MARK: Directories
 
     private static func folders(in configuration: Configuration) -> Set<String> {
         Set(configuration.listeners.flatMap(\.routes).compactMap { $0.files?.folder })
     }
 
-    /// A start only warns of these, since a disk may be mounted later.
+    /// Reports inaccessible directories.
+    ///
+    /// At startup these are only warnings, since a disk may be mounted later.
     private static func closedFolders(_ folders: Set<String>, in part: SharedPart) async -> [String] {
         var errors: [String] = []
         for folder in folders.sorted() {
@@ -127,13 +129,13 @@ struct HostCheck: Sendable {
         var errors: [String] = []
         for (name, reason) in found.sorted(by: { $0.key < $1.key }).prefix(20) {
             errors.append(
-                "\(await Self.place(of: name, in: part))error: \(name) has no address here: \(reason); mend the name, or make it known first"
+                "\(await Self.place(of: name, in: part))error: \(name) does not resolve: \(reason); fix the name or add it to DNS first"
             )
         }
         return errors
     }
 
-    /// `FILE:LINE: ` of the first line that has a text; the first file alone where none has.
+    /// Returns `FILE:LINE: ` for the first line containing a string, or just the main file if there is none.
     private static func place(of text: String, in part: SharedPart) async -> String {
         let found = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
             for name in [part.name] + part.places.keys.filter({ $0.hasSuffix("ml") }).sorted() {

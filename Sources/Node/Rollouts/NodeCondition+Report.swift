@@ -3,7 +3,7 @@ import Routing
 import Statistics
 
 extension NodeCondition {
-    /// Reasons for which the node or a backend is to blame, by their names.
+    /// The names of the error reasons attributed to the node or a backend.
     private static let failures = Set(
         AnswerReason.allCases.filter { $0.status >= 500 || $0.isBackendFailure }.map { "\($0.name)" }
     )
@@ -11,7 +11,7 @@ extension NodeCondition {
         AnswerReason.allCases.filter { $0.status / 100 == 4 && $0 != .banned }.map { "\($0.name)" }
     )
 
-    /// By the data plane's counts since its start.
+    /// Derives the condition from the data plane's counters since startup.
     init(_ report: NodeReport, isWell: Bool) {
         self.init()
         self.isWell = isWell
@@ -19,7 +19,7 @@ extension NodeCondition {
             self.backendsDown += pool.backends.count { $0.state == .down }
             var own = Self.outcomes(byStatus: pool.responses)
             let reasons = pool.reasons.filter { Self.failures.contains($0.key) }
-            // An answer that breaks off, and a connection of layer 4, have a reason and no such status.
+            // Aborted responses and layer 4 connections have a failure reason but no 5xx status.
             own.failures = max(own.failures, reasons.values.reduce(0, +))
             own.reasons.merge(reasons, uniquingKeysWith: +)
             for (bound, count) in zip(pool.duration.bounds + [.infinity], pool.duration.counts) {

@@ -8,19 +8,19 @@ import NIOPosix
 import Proxy
 import Rollouts
 
-/// Does on this node what the book of rollouts says: checks a configuration, serves the one for its host, and tells how it is doing.
+/// Carries out rollouts on this node: validates revisions, serves the one assigned to its host, and reports its status.
 final class RolloutHost: Sendable {
-    /// Between two counts while no rollout runs, and how many are kept to tell what is usual.
+    /// The sampling interval between rollouts, and the number of samples kept as the baseline.
     private static let usual = (interval: Duration.seconds(5), count: 60)
-    /// Between two tries at a configuration that could not be served.
+    /// The delay before retrying a revision that failed to apply.
     private static let retryTime = Duration.seconds(10)
 
-    /// What only the task of ``run(_:)`` needs.
+    /// State used only by the ``run(_:)`` task.
     private struct Work {
         var written: RolloutBook?
         var failed: (edition: Edition?, time: ContinuousClock.Instant)?
         var former: SharedConfiguration.Choice?
-        /// The files that were written for the check of a rollout, until they are served.
+        /// The files unpacked to validate a rollout, kept until they are served.
         var checked: (id: UInt64, edition: Edition, part: SharedPart)?
     }
 
@@ -47,7 +47,7 @@ final class RolloutHost: Sendable {
             self.store != nil, parts.configuration?.choice.withLockedValue { $0.edition }
         )
         (self.name, self.state) = (facts.host, NIOLockedValueBox((standing, [], false)))
-        if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "asking the members") }
+        if self.store != nil { parts.readiness.sharedConfiguration(isServed: false, "syncing with the cluster") }
     }
 
     var takesPart: Bool { self.store != nil }
@@ -65,13 +65,15 @@ final class RolloutHost: Sendable {
 
     func untilJoined() async { await self.parts.readiness.untilStartToldOrEnding() }
 
-    /// The node has the members' book, or none answers.
+    /// Records that the rollout history was synced from the members, or that none responds.
     func caughtUp() {
         self.state.withLockedValue { $0.isCaughtUp = true }
         self.wake()
     }
 
-    /// Runs until it is cancelled; `machine`: Gives what is known now.
+    /// Runs until cancelled.
+    ///
+    /// `machine` returns the current rollout state.
     func run(_ machine: @escaping @Sendable () -> RolloutMachine) async {
         await withDiscardingTaskGroup { group in
             group.addTask {
@@ -93,7 +95,9 @@ final class RolloutHost: Sendable {
         }
     }
 
-    /// Reads the data plane's counts; `isUsual`: Whether no rollout runs, so that they tell what is usual.
+    /// Samples the data plane's counters.
+    ///
+    /// `isBaseline` is true while no rollout is running.
     private func count(isUsual: Bool) async {
         let readiness = self.parts.readiness
         guard !readiness.isEnding else { return }
@@ -107,7 +111,7 @@ final class RolloutHost: Sendable {
         }
     }
 
-    // MARK: Following the book
+    // MARK: Reconciliation
 
     private func follow(_ machine: () -> RolloutMachine, _ work: inout Work) async {
         let (known, present) = (machine(), self.state.withLockedValue { $0 })
@@ -140,13 +144,13 @@ final class RolloutHost: Sendable {
         let (standing, isCaughtUp) = (self.standing, self.state.withLockedValue { $0.isCaughtUp })
         guard isCaughtUp else { return }
         let served =
-            standing.serves.map { "serves \($0.number)" }
-            ?? (standing.listens ? "serves its own file" : "waits for a first rollout")
+            standing.serves.map { "serves revision \($0.number)" }
+            ?? (standing.listens ? "serves its local file" : "waiting for the first rollout")
         let lack = standing.serves == wanted ? "" : "; cannot serve \(wanted?.number ?? 0) yet, see apus rollout list"
         self.parts.readiness.sharedConfiguration(isServed: lack.isEmpty && standing.listens, served + lack)
     }
 
-    /// The members that this node asks first for the files of a rollout.
+    /// The members from which this node first tries to fetch a rollout's bundle.
     private func sources(of rollout: Rollout?) -> [String] {
         guard let rollout else { return [] }
         let (hosts, able, own) = (Set(rollout.hosts), self.questions.others, self.questions.ownName)
@@ -159,7 +163,7 @@ final class RolloutHost: Sendable {
         guard let store = self.store,
             let packed = await self.shelf.find(edition.hash, from: self.sources(of: rollout), patience: .seconds(30))
         else {
-            throw BadConfiguration(["error: no member has given the files of \(edition.number)"])
+            throw BadConfiguration(["error: no member provided the files of revision \(edition.number)"])
         }
         do {
             let part = try await NIOThreadPool.singleton.runIfActive { try store.unpack(packed, hash: edition.hash) }
@@ -178,14 +182,14 @@ final class RolloutHost: Sendable {
             let instances = (siblings + [self.instance]).max() ?? 1
             let errors =
                 await self.parts.check?.errors(of: part, beside: self.parts.reload.file, instances: instances) ?? []
-            // People know the files by their own names.
+            // Show the original file names instead of the stored paths.
             return errors.map { error in part.places.reduce(error) { $0.replacing($1.value, with: $1.key) } }
         } catch {
             return error.lines
         }
     }
 
-    /// Has the node serve an edition; returns why it does not.
+    /// Switches the node to a revision, and returns the errors if that fails.
     private func serve(_ edition: Edition?, of rollout: Rollout?, _ work: inout Work) async -> [String] {
         guard let configuration = self.parts.configuration else { return [] }
         var next = SharedConfiguration.Choice(edition: edition)
@@ -215,10 +219,10 @@ final class RolloutHost: Sendable {
         guard errors.isEmpty else { return errors }
         present.former = file
         work.former = present
-        // What another configuration has done is not what is usual, and must not count for the new one.
+        // Reset the baseline, so traffic under the previous revision does not count for the new one.
         await self.count(isUsual: false)
         self.state.withLockedValue { ($0.standing.serves, $0.counts) = (edition, [$0.standing.now]) }
-        self.logger.notice("serves another shared configuration", metadata: ["number": "\(edition?.number ?? 0)"])
+        self.logger.notice("shared configuration applied", metadata: ["number": "\(edition?.number ?? 0)"])
         return []
     }
 }

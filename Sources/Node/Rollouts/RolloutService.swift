@@ -8,18 +8,18 @@ import Rollouts
 import ServiceLifecycle
 import Statistics
 
-/// Exchanges the book of rollouts with the members, leads a rollout when it is this node's turn, and takes operators' commands.
+/// Syncs the rollout history with other members, drives a rollout while this node is the leader, and executes commands.
 ///
-/// A node whose host takes no rollouts passes them on, and keeps nothing.
+/// A node whose host does not use rollouts relays them without storing anything.
 final class RolloutService: Service {
     private static let topic = MemberQuestions.Topic("rollouts")
-    /// Between two exchanges: while a rollout runs, and otherwise.
+    /// The sync intervals during a rollout and between rollouts.
     private static let intervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
 
-    /// Both the question and its answer.
+    /// The payload of both requests and responses.
     private struct Message: Packable, Sendable {
         var book = RolloutBook()
-        /// The name of who asks, if that leads.
+        /// The sender's name, if it is the leader.
         var leader: String?
         var standing: Standing?
 
@@ -57,7 +57,7 @@ final class RolloutService: Service {
         return standing
     }
 
-    /// Changes the machine, and wakes the host where that has news for it.
+    /// Mutates the state machine, and wakes the agent if the current rollout changed.
     private func change(_ change: (inout RolloutMachine) -> Void) {
         let (before, after) = self.machine.withLockedValue { machine in
             let before = machine.book.current
@@ -71,7 +71,7 @@ final class RolloutService: Service {
         if after.state != .running, before?.state == .running {
             self.logger.log(
                 level: after.state == .done ? .notice : .warning,
-                "a rollout has ended",
+                "rollout ended",
                 metadata: ["number": "\(after.edition.number)", "state": "\(after.state.rawValue)"]
             )
         }
@@ -97,7 +97,9 @@ final class RolloutService: Service {
         }
     }
 
-    /// Gets the members' book at the start; without an answer the node goes by its own.
+    /// Fetches the rollout history at startup.
+    ///
+    /// If no member responds, the local history applies.
     private func catchUp() async {
         await self.host.untilJoined()
         for _ in 0..<50 {
@@ -109,7 +111,7 @@ final class RolloutService: Service {
         self.host.caughtUp()
     }
 
-    /// The hosts of the living nodes that can take rollouts, by their names.
+    /// Maps each live node that supports rollouts to its host.
     private var living: [String: String] {
         let able = Set(self.questions.others)
         let others = self.questions.living.filter { able.contains($0.identity.name) }.map {
@@ -133,7 +135,9 @@ final class RolloutService: Service {
         if self.book != before { _ = await self.ask(nil, leader: name) }
     }
 
-    /// Exchanges books with some members, or all; returns their standings and this node's.
+    /// Exchanges histories with the named members, or all.
+    ///
+    /// Returns their statuses and this node's.
     private func ask(_ names: [String]?, leader: String? = nil) async -> [String: Standing] {
         let answers = await self.questions.ask(
             Self.topic,
@@ -145,7 +149,9 @@ final class RolloutService: Service {
         return answers.compactMapValues(\.standing).merging([self.questions.ownName: self.standing]) { _, own in own }
     }
 
-    /// What the page shows, at most a second old; nil before the first rollout.
+    /// The redacted report for the dashboard, at most a second old.
+    ///
+    /// Nil before the first rollout.
     func summary() async -> RolloutsDocument? {
         guard self.book.current != nil else { return nil }
         let last = self.lastReport.withLockedValue {
@@ -188,12 +194,12 @@ extension RolloutService: RolloutDesk {
         if self.book.current == nil { _ = await self.ask(nil) }
         guard let edition = number.map(self.book.edition) ?? self.book.settled else {
             throw RolloutRefusal(
-                number.map { "no rollout has the number \($0); apus rollout list has them" }
+                number.map { "no rollout has the number \($0); see apus rollout list" }
                     ?? "no shared configuration is served"
             )
         }
         guard let bytes = await self.host.shelf.find(edition.hash, from: [], patience: .seconds(3)) else {
-            throw RolloutRefusal("no living member has the files of \(edition.number)")
+            throw RolloutRefusal("no live member has the files of revision \(edition.number)")
         }
         return bytes
     }
@@ -213,7 +219,7 @@ extension RolloutService: RolloutDesk {
         switch subject {
         case .bundle(let hash):
             guard await self.host.shelf.own(hash) != nil else {
-                throw RolloutRefusal("the files have not arrived whole; try again")
+                throw RolloutRefusal("the upload is incomplete; try again")
             }
             draft.edition.hash = hash
         case .earlier(let number):
@@ -221,16 +227,16 @@ extension RolloutService: RolloutDesk {
             if number == nil { self.change { isEnded = $0.takeBack(by: wish.by, clock: WallClock.milliseconds) } }
             if isEnded { return await self.announce() }
             guard let wanted = number ?? self.book.previous?.number else {
-                throw RolloutRefusal("there is no earlier configuration to go back to")
+                throw RolloutRefusal("there is no earlier revision to roll back to")
             }
             draft.edition.hash = ConfigurationBundle.hash(of: try await self.bundle(wanted))
             draft.wish.note = "back to \(wanted)"
         }
-        // Going back must be possible while something is wrong; a node that was silent follows when it is done.
+        // A rollback must work during an outage. An unresponsive node catches up afterwards.
         let silent = self.questions.others.filter { standings[$0] == nil }
         if case .bundle = subject, !silent.isEmpty {
             throw RolloutRefusal(
-                "\(silent.joined(separator: ", ")) cannot check it, and may be starting or failing; try again"
+                "\(silent.joined(separator: ", ")) did not respond and may be starting or failing; try again"
             )
         }
         let note = [draft.wish.note, wish.note].filter { !$0.isEmpty }.joined(separator: ": ")
@@ -247,7 +253,7 @@ extension RolloutService: RolloutDesk {
         return draft.id
     }
 
-    /// Tells all members of the present rollout, and returns its ID.
+    /// Sends the current rollout to all members and returns its ID.
     private func announce() async -> UInt64 {
         let id = self.book.current?.id ?? 0
         _ = await self.ask(nil)

@@ -4,14 +4,16 @@ import Glibc
 import Rollouts
 import Statistics
 
-/// One node's folder of rollouts: their book, their bundles, and the files of those that it checks or serves; all functions block.
+/// A node's rollout directory, with the history, the bundles, and the unpacked files being validated or served.
+///
+/// All methods block.
 struct RolloutStore: Sendable {
     private static let firstLine = Array("apus rollouts 1\n".utf8)
 
     private let path: String
     private let settings: Configuration.Rollouts
 
-    /// Nil for a host that takes no rollouts.
+    /// Returns nil if the host does not use rollouts.
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
         (self.path, self.settings) = (
@@ -19,7 +21,9 @@ struct RolloutStore: Sendable {
         )
     }
 
-    /// Empty without one; one that cannot be read is moved aside, and the members have it.
+    /// Reads the history, which is empty if the file is missing.
+    ///
+    /// A corrupt file is moved aside, since other members have a copy.
     func readBook() -> RolloutBook {
         guard let bytes = try? NamedFile(path: "\(self.path)/book", sizeMax: 16 << 20, isRegular: true).bytes else {
             return RolloutBook()
@@ -31,7 +35,7 @@ struct RolloutStore: Sendable {
         return book ?? RolloutBook()
     }
 
-    /// Writes the book, and removes the bundles that it does not name, but for the one that is served.
+    /// Writes the history, and deletes bundles that are neither in it nor being served.
     func write(_ book: RolloutBook, serving edition: Edition?) throws(BadConfiguration) {
         try self.write("book", Self.firstLine + Packer.bytes(book))
         let unpacked = Set([edition, book.current?.edition, book.current?.base].compactMap { $0?.hash })
@@ -42,7 +46,7 @@ struct RolloutStore: Sendable {
         }
     }
 
-    /// Nil for one that is not there, or is damaged.
+    /// Reads a bundle, or returns nil if it is missing or corrupt.
     func readBundle(_ hash: String) -> [UInt8]? {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }
         let file = try? NamedFile(
@@ -53,15 +57,17 @@ struct RolloutStore: Sendable {
         return file.flatMap { ConfigurationBundle.hash(of: $0.bytes) == hash ? $0.bytes : nil }
     }
 
-    /// Keeps a bundle whose hash has been checked, and writes each of its files; no name of these decides where that is.
+    /// Stores a verified bundle and unpacks its files.
+    ///
+    /// File names in the bundle cannot choose the destination directory.
     func unpack(_ packed: [UInt8], hash: String) throws(BadConfiguration) -> SharedPart {
         guard let bundle = Packer.value(ConfigurationBundle.self, in: packed), let first = bundle.files.first,
             bundle.files.count <= ConfigurationBundle.limits.files
-        else { throw BadConfiguration(["error: the files are damaged, or of a later release"]) }
+        else { throw BadConfiguration(["error: the bundle is corrupt or from a newer release"]) }
         try self.write(hash, packed, unlessThere: true)
         var places: [String: String] = [:]
         for (index, file) in bundle.files.enumerated() {
-            // The ending tells the format of an error page.
+            // Keep the extension, which determines the format of an error page.
             let name =
                 "\(hash).\(index).\(PercentText.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
             try self.write(name, file.bytes, unlessThere: true)
@@ -78,7 +84,7 @@ struct RolloutStore: Sendable {
             try FileBytes.replace(path, with: bytes, isPrivate: true)
         } catch {
             throw BadConfiguration([
-                "error: \(self.path) cannot keep it: \(error.text); look at node.state_directory and its disk"
+                "error: cannot write to \(self.path): \(error.text); check node.state_directory and its disk"
             ])
         }
     }

@@ -2,34 +2,38 @@ package import ApusConfiguration
 import NIOConcurrencyHelpers
 import Rollouts
 
-/// Reads a node's configuration: the host's own file, with the shared part that the node is to serve.
+/// Loads a node's configuration from the host's local file and the shared revision that it should serve.
 package final class SharedConfiguration: Sendable {
-    /// Reads the host's file with a part, for what is known of the host; blocks.
+    /// Loads the host's file together with a shared fragment.
+    ///
+    /// Blocks.
     package typealias Load = @Sendable (SharedPart?, SharedHost) throws(BadConfiguration) -> Configuration
 
-    /// A shared configuration as this host has it.
+    /// The shared revision selected on this host.
     struct Choice: Sendable {
-        /// Nil for the host's file alone.
+        /// Nil if only the local file is served.
         var edition: Edition?
         var part: SharedPart?
-        /// As it was last served: a node has to be able to go back, whatever has been done to the host's file since.
+        /// The configuration as last served, so that a rollback works even if the local file has changed since.
         var former: Configuration?
     }
 
-    /// What the node starts with.
+    /// The configuration at startup.
     package let first: Configuration
-    /// Why that is not what the node had before; empty where it is.
+    /// The errors that prevented restoring the previously served revision, if any.
     package let errors: [String]
     let book: RolloutBook
     let load: Load
     let choice: NIOLockedValueBox<Choice>
 
-    /// Finds what a node has served before its start; blocks.
+    /// Restores the revision that the node served before it restarted.
+    ///
+    /// Blocks.
     ///
     /// - Parameters:
-    ///   - own: The host's file alone.
-    ///   - instance: The node's number among those on its host.
-    ///   - load: Reads that file anew.
+    ///   - local: The configuration from the host's file alone.
+    ///   - instance: The node's instance number on its host.
+    ///   - load: Reads that file again.
     package init(_ own: Configuration, instance: Int?, load: @escaping Load) {
         let store = RolloutStore(of: own, node: Node.name(own.node.name, instance: instance))
         (self.book, self.load) = (store?.readBook() ?? RolloutBook(), load)

@@ -3,7 +3,7 @@ import Proxy
 import Rollouts
 import ServiceLifecycle
 
-/// What a node does together with the programs of the other members, apart from balancing.
+/// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions and rollouts.
 struct CommonWork: Sendable {
     private let questions: MemberQuestions
     private let bans: BanService
@@ -26,7 +26,7 @@ struct CommonWork: Sendable {
         self.sessions = SessionService(proxy.signIns, part)
     }
 
-    /// Reads what was kept on disk, before the node takes requests.
+    /// Loads persisted state before the node accepts requests.
     func restore() async {
         await self.bans.restore()
         await self.sessions.keeper.restore()
@@ -36,7 +36,7 @@ struct CommonWork: Sendable {
 
     func end() { self.questions.end() }
 
-    /// Adds its reports and commands to those of the admin API.
+    /// Adds these services' reports and commands to the admin handlers.
     func extend(_ sources: ControlSources) -> ControlSources {
         var extended = sources
         extended.bans = self.bans
@@ -53,9 +53,9 @@ struct CommonWork: Sendable {
     }
 }
 
-/// The parts of a node that its reports and commands work with.
+/// The components of a node that reports and commands operate on.
 struct NodeParts: Sendable {
-    /// Both nil for a node that takes no rollouts.
+    /// Nil, like `check`, if the node does not use rollouts.
     let configuration: SharedConfiguration?
     let check: HostCheck?
     let proxy: ProxyServer

@@ -3,16 +3,18 @@ import Gossip
 import NIOConcurrencyHelpers
 import Statistics
 
-/// Asks the programs of other members about a topic, and passes their questions to whoever answers that topic here.
+/// Topic-based request/response messaging between members.
 ///
-/// These questions have people's addresses or secrets, so a cluster without a key asks and answers none.
+/// Messages contain client addresses or secrets, so it is disabled in a cluster without a key.
 final class MemberQuestions: Sendable {
-    /// The line that a question begins with.
+    /// A request type, sent as the first line of each request.
     struct Topic: Hashable, Sendable {
         fileprivate let line: [UInt8]
         fileprivate let isPatient: Bool
 
-        /// `isPatient`: Whether a member has four seconds to answer, since its answers are long.
+        /// Creates a topic.
+        ///
+        /// `usesLongTimeout` allows four seconds for large responses.
         init(_ name: String, isPatient: Bool = false) {
             (self.line, self.isPatient) = (Array("\(name) 1\n".utf8), isPatient)
         }
@@ -34,7 +36,7 @@ final class MemberQuestions: Sendable {
 
     func apply(_ view: ClusterView) { self.state.withLockedValue { $0.view = view } }
 
-    /// Lets go of the cluster and the answerers, which refer to this object themselves.
+    /// Releases the cluster and the handlers to break their reference cycles.
     func end() { self.state.withLockedValue { $0 = State() } }
 
     // MARK: Members
@@ -42,25 +44,25 @@ final class MemberQuestions: Sendable {
     /// The name by which the members know this node.
     var ownName: String { self.state.withLockedValue { $0.view?.own.name } ?? self.configuredName }
 
-    /// The other living members, by name.
+    /// The other live members, sorted by name.
     var living: [ClusterView.Member] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
         return view.living.filter { $0.identity.name != view.own.name }
     }
 
-    /// Names of those of them that can be asked, sorted.
+    /// The sorted names of the live members that can be called.
     var others: [String] {
         self.living.filter { self.hasKey && $0.protocolNumber ?? 0 >= GossipProtocol.topics }.map(\.identity.name)
     }
 
-    /// Names of living members that are not among those that have answered.
+    /// Returns the names of the live members that did not respond.
     func missing(among answered: some Sequence<String>) -> [String] {
         Set(self.living.map(\.identity.name)).subtracting(answered).sorted()
     }
 
-    // MARK: Questions
+    // MARK: Requests
 
-    /// Has a closure answer the questions of a topic; it runs on the event loop of gossip, and must not block.
+    /// Registers a topic's handler, which runs on the gossip event loop and must not block.
     func answer<Question: Packable & SendableMetatype, Answer: Packable & SendableMetatype>(
         _ topic: Topic,
         by answerer: @escaping @Sendable (Question) -> Answer
@@ -70,16 +72,16 @@ final class MemberQuestions: Sendable {
         }
     }
 
-    /// Nil for a question without a known topic.
+    /// Dispatches a request to its handler, or returns nil for an unknown topic.
     func answer(_ question: [UInt8]) -> [UInt8]? {
         let found = self.state.withLockedValue { $0.answerers.first { question.starts(with: $0.key.line) } }
         guard self.hasKey, let (topic, answerer) = found else { return nil }
         return answerer(Array(question.dropFirst(topic.line.count)))
     }
 
-    /// The answers by the members' names; takes up to a second where one is silent, and four for a patient topic.
+    /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
     ///
-    /// `names`: Whom to ask; nil for all.
+    /// An unresponsive member delays the result by up to one second, or four with a long timeout.
     func ask<Answer: Packable>(
         _ topic: Topic,
         _ question: some Packable,

@@ -4,12 +4,12 @@ import ServiceLifecycle
 import Sharing
 import Statistics
 
-/// Shares the sessions of `openid` with the members, and finds the one whose turn it is to refresh a session.
+/// Replicates OIDC sessions to other members, and selects the member that refreshes each session.
 final class SessionService: Service, SessionMembers {
     private static let topic = MemberQuestions.Topic("refresh")
 
     private struct Answer: Packable, Sendable {
-        /// False at a member that does not have the session's client.
+        /// False if the member does not have the session's OIDC client configured.
         var isTaken = false
         var records: [KeyedEntry] = []
 
@@ -39,7 +39,7 @@ final class SessionService: Service, SessionMembers {
 
     func send(_ records: [KeyedEntry]) async { await self.keeper.send(records) }
 
-    /// All members put one another in the same order for a session; the first that answers has the turn.
+    /// Delegates a refresh to the first responding member, in a per-session order on which all members agree.
     func delegate(_ request: RefreshRequest, of session: SharedKey) async -> [KeyedEntry]? {
         func rank(_ name: String) -> UInt64 { Mixing.combine(Mixing.hash(name), session.low) }
         let own = rank(self.questions.ownName)

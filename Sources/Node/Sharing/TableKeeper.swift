@@ -6,19 +6,19 @@ import NIOPosix
 import Sharing
 import Statistics
 
-/// Keeps a shared table the same as the other members have it, and on this node's disk.
+/// Replicates a shared table with the other members and persists it to disk.
 final class TableKeeper: Sendable {
-    /// Between two readings of a member's changes, and between two writes of the file.
+    /// The interval for pulling a member's changes and for writing the file.
     private static let reviewInterval = Duration.seconds(5)
-    /// A large file is written less often: once in an interval for each so many bytes.
+    /// Large files are written less often: the delay grows by one interval per this many bytes.
     private static let bytesOfInterval = 1 << 20
     private static let fileSizeMax = 256 << 20
 
     private struct State {
         var cursors: [String: SharedCursor] = [:]
-        /// The table's number of changes when the file was written.
+        /// The table's change count at the last write.
         var written: UInt64 = 0
-        /// Its bytes then.
+        /// The file size at the last write.
         var size = 0
         var hasFailed = false
     }
@@ -31,7 +31,9 @@ final class TableKeeper: Sendable {
     private let state = NIOLockedValueBox(State())
     private let writers = SingleFile()
 
-    /// `name`: That of the file and of the topic, such as `bans`.
+    /// Creates a replicator.
+    ///
+    /// `name`, such as `bans`, names both the file and the RPC topics.
     init(_ table: SharedTable, name: String, _ part: Node.ClusterPart) {
         (self.table, self.questions, self.logger) = (table, part.questions, part.logger)
         self.topics = (.init("\(name) news"), .init("\(name) changes"))
@@ -43,7 +45,7 @@ final class TableKeeper: Sendable {
         self.questions.answer(self.topics.changes) { (cursor: SharedCursor) in table.page(after: cursor) }
     }
 
-    /// Reads the file, before the node takes requests.
+    /// Loads the file before the node accepts requests.
     func restore() async {
         let (table, path) = (self.table, self.path)
         let isRead = try? await NIOThreadPool.singleton.runIfActive {
@@ -53,12 +55,14 @@ final class TableKeeper: Sendable {
             return false
         }
         if isRead == false {
-            self.logger.warning("a file is damaged, and was moved aside", metadata: ["file": "\(path)"])
+            self.logger.warning("damaged state file moved aside", metadata: ["file": "\(path)"])
         }
         self.state.withLockedValue { $0.written = table.changes }
     }
 
-    /// Runs until it is cancelled; `alongside`: Sends what else the members get whenever the table has news.
+    /// Runs until cancelled.
+    ///
+    /// `alongside` is called on each push, to send related data.
     func run(alongside: @escaping @Sendable () async -> Void = {}) async {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.sendNews(alongside) }
@@ -74,13 +78,13 @@ final class TableKeeper: Sendable {
                 _ = await self.write()
             }
         }
-        // The task that has been cancelled could not wait for the disk.
+        // Use a new task, because a cancelled one cannot wait for the write.
         _ = await Task { await self.write() }.value
     }
 
     // MARK: Members
 
-    /// Sends own changes to all members, and returns when they have answered.
+    /// Pushes local changes to all members and waits for their responses.
     func send(_ records: [KeyedEntry]) async {
         guard !records.isEmpty else { return }
         _ = await self.questions.ask(self.topics.news, SharedPage(records), for: NoContent.self)
@@ -89,16 +93,16 @@ final class TableKeeper: Sendable {
     private func sendNews(_ alongside: @escaping @Sendable () async -> Void) async {
         await withDiscardingTaskGroup { group in
             for await _ in self.table.news {
-                // A member that is silent must not hold up the news for the others.
+                // An unresponsive member must not delay updates to the others.
                 group.addTask { await self.send(self.table.takeUntold()) }
                 group.addTask { await alongside() }
-                // Each member takes a connection, so a large cluster gathers news for longer.
+                // Each push needs a connection per member, so larger clusters batch for longer.
                 try? await Task.sleep(for: .milliseconds(max(200, 4 * self.questions.others.count)))
             }
         }
     }
 
-    /// Reads the changes of the next member by name that answers; so all that any member has goes round.
+    /// Periodically pulls from the next responding member in name order, so every entry travels around the ring.
     private func readChanges() async {
         var isRead = false
         while (try? await Task.sleep(for: isRead ? Self.reviewInterval : .milliseconds(500))) != nil {
@@ -124,9 +128,9 @@ final class TableKeeper: Sendable {
         return false
     }
 
-    // MARK: The disk
+    // MARK: Persistence
 
-    /// Writes the file if the table has changed; returns why that has failed.
+    /// Writes the file if the table has changed, and returns the error message on failure.
     func write() async -> String? { await self.writers.run { await self.writeAlone() } ?? nil }
 
     private func writeAlone() async -> String? {
@@ -149,7 +153,7 @@ final class TableKeeper: Sendable {
         }
         if let reason, isNews {
             self.logger.warning(
-                "a file cannot be written; only other members keep its entries",
+                "cannot write state file; its entries are persisted only on other members",
                 metadata: ["reason": "\(reason)"]
             )
         }

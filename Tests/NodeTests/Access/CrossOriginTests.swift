@@ -2,12 +2,12 @@ import Testing
 
 @testable import Harness
 
-@Suite("Pages of other origins")
+@Suite("CORS")
 struct CrossOriginTests {
     private static let fields =
         "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\nVary: Accept"
 
-    @Test("browsers are answered here, and a backend's own fields do not stand beside")
+    @Test("CORS is handled locally and replaces the backend's CORS headers")
     func origins() async throws {
         let backend = try Backend.answering(Answer.ok("ok", Self.fields))
         let listener =
@@ -32,7 +32,7 @@ struct CrossOriginTests {
             #expect(preflight.status == 204 && preflight["access-control-allow-methods"] == "PUT")
             #expect(preflight["access-control-max-age"] == "600")
             #expect(preflight.values("access-control-allow-origin") == ["https://app.example.com"])
-            // A page must be able to see that it is refused.
+            // A script must be able to read the rejection.
             let refused = try client.get("/private", origin)
             #expect(refused.status == 401 && refused["access-control-allow-origin"] == "https://app.example.com")
             #expect(try client.get("/own", origin).values("access-control-allow-origin") == ["*"])
@@ -41,7 +41,7 @@ struct CrossOriginTests {
         #expect(backend.requests.map(\.method) == ["GET", "GET", "GET", "OPTIONS"])
     }
 
-    @Test("an error can be read as any other answer")
+    @Test("error responses carry CORS headers")
     func errors() async throws {
         let backend = try Backend.answering(Answer.ok("ok", Self.fields))
         let gone = try Backend.answering()
@@ -80,7 +80,7 @@ struct CrossOriginTests {
         }
     }
 
-    @Test("a browser may not send what a route forbids, though another method finds none")
+    @Test("a preflight is denied by the requested method's route, even if other methods match no route")
     func forbidden() async throws {
         let backend = try Backend.answering()
         let routes = ["{match: {methods: DELETE}, cors: off, pool: main}"]
@@ -91,7 +91,7 @@ struct CrossOriginTests {
         }
     }
 
-    @Test("a request has one ID on its way there and back")
+    @Test("the request and its response carry the same request ID")
     func requestID() async throws {
         let backend = try Backend.answering()
         try await serve(

@@ -2,11 +2,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("Services that say who gets in")
+@Suite("Forward authentication")
 struct ForwardAuthTests {
     private static let person = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"
 
-    /// A service that knows one cookie, and answers others as it is told.
+    /// An auth service that accepts one cookie and sends a fixed response otherwise.
     private func service(_ welcome: String, otherwise answer: String) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -31,7 +31,7 @@ struct ForwardAuthTests {
         return (answers, backend.requests)
     }
 
-    @Test("Authelia is asked as it is by Traefik, and its fields alone say who it is")
+    @Test("Authelia gets the same request as from Traefik, and only its headers identify the user")
     func authelia() async throws {
         let service = try self.service(
             Answer.ok("200 OK", "Remote-User: alice\r\nRemote-Groups: admins,staff\r\nX-Other: 1"),
@@ -69,7 +69,7 @@ struct ForwardAuthTests {
         #expect(asked[0]["content-length"] == nil && asked[0]["if-none-match"] == nil && asked[0].body.isEmpty)
     }
 
-    @Test("oauth2-proxy's 401 leads browsers to its sign-in, and its cookies reach them")
+    @Test("oauth2-proxy's 401 redirects browsers to its login page, and its cookies are forwarded")
     func oauth2Proxy() async throws {
         let service = try self.service(
             Answer.status("202 Accepted", "", "X-Auth-Request-User: alice\r\nSet-Cookie: _oauth2_proxy=new; HttpOnly"),
@@ -89,7 +89,7 @@ struct ForwardAuthTests {
         #expect(passed.map { $0["x-auth-request-user"] } == ["alice"])
     }
 
-    @Test("people are led to a sign-in, and scripts and programs hear that they need one")
+    @Test("browser navigations are redirected to the login page, and scripts are not")
     func readers() async throws {
         let requests = [
             (Self.person, true), ("Accept: */*\r\nSec-Fetch-Mode: navigate", true),
@@ -117,7 +117,7 @@ struct ForwardAuthTests {
     }
 
     @Test(
-        "a sign-in hears of the page in the form that it takes",
+        "the login URL gets the return URL in the form that it expects",
         arguments: [
             ("path: /oauth2/auth, sign_in: /oauth2/sign_in", "/x?y"),
             ("path: /oauth2/auth, sign_in: \"http://a.example/oauth2/start\"", "/x?y"),
@@ -138,7 +138,7 @@ struct ForwardAuthTests {
         #expect(told == page.replacing("/", with: "%2F").replacing(":", with: "%3A").replacing("?", with: "%3F"))
     }
 
-    @Test("a service gets all fields or those that are named, and a long URL as often as it needs it")
+    @Test("the auth service gets all or only the listed headers, and a long URL no more often than needed")
     func sentFields() async throws {
         let url = "/" + String(repeating: "u", count: 1_250)
         let fields = "Cookie: a=b\r\nAuthorization: x\r\nX-Own: 1"
@@ -160,7 +160,7 @@ struct ForwardAuthTests {
         #expect(few["x-forwarded-for"] == "127.0.0.1" && few["x-forwarded-host"] == "a.example")
     }
 
-    @Test("a service behind another proxy is asked by its own name, and about the client's")
+    @Test("an auth service behind a proxy gets its configured Host and the client's original URL")
     func ownHost() async throws {
         let service = try Backend.answering()
         let (_, requests) = try await self.exchange("host: login.example", service, [Request.get("/a")])
@@ -168,9 +168,9 @@ struct ForwardAuthTests {
         #expect(service.requests[0]["x-original-url"] == "http://a.example/a")
     }
 
-    @Test("names reach backends byte for byte")
+    @Test("user names reach backends byte for byte")
     func bytes() async throws {
-        // Latin-1, as old directories have it.
+        // Latin-1, as in legacy directory services.
         let name = Array("J".utf8) + [0xFC] + Array("rgen M\u{FC}ller".utf8)
         let backend = try Backend.answering()
         let service = try Backend { connection in
@@ -188,7 +188,7 @@ struct ForwardAuthTests {
         #expect(backend.record.now.bytes.firstRange(of: Array("Remote-User: ".utf8) + name + [13, 10]) != nil)
     }
 
-    @Test("while the service cannot say it, nobody gets in")
+    @Test("requests are denied with 503 while the auth service fails")
     func failures() async throws {
         let answers = [Answer.status("500 Internal Server Error", "secret trace"), "nonsense\r\n\r\n"]
         for service in try answers.map({ try Backend.answering($0) }) + [try Backend.refusing()] {
@@ -198,7 +198,7 @@ struct ForwardAuthTests {
         }
     }
 
-    @Test("what a trusted proxy says of the client is what the service hears")
+    @Test("the auth service gets the client details from a trusted proxy")
     func proxies() async throws {
         let service = try Backend.answering()
         let fields = "X-Forwarded-For: 203.0.113.9\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: shop.example"

@@ -3,18 +3,18 @@ import Testing
 
 @testable import Harness
 
-/// Who a client has proven to be decides; what it says of that by itself does not.
+/// Only the authenticated identity counts, never an identity header sent by the client.
 @Suite("Identities")
 struct IdentityTests {
     private static let access = "basic_auth: {users: {ann: \"{PLAIN}x\", bob: \"{PLAIN}x\"}, user_header: X-User}"
 
-    /// A GET of a user; `fields`: What it sends besides.
+    /// Builds a GET request with a user's credentials and extra headers.
     private func get(_ path: String, _ user: String, _ fields: String..., password: String = "x") -> String {
         let credentials = Data("\(user):\(password)".utf8).base64EncodedString()
         return Request.get(path, (["Authorization: Basic \(credentials)"] + fields).joined(separator: "\r\n"))
     }
 
-    /// What a node answers to these requests, each on a connection of its own.
+    /// Sends each request on a new connection and returns the responses.
     private func answers(
         _ requests: [String],
         routes: [String],
@@ -28,7 +28,7 @@ struct IdentityTests {
         }
     }
 
-    @Test("a made-up name leads to no other pool, whether a route, a map, a split or a hash goes by it")
+    @Test("a forged user name cannot select a pool through a route, map, split or hash")
     func pools() async throws {
         let (main, other) = (try Backend.answering(Answer.ok("main")), try Backend.answering(Answer.ok("other")))
         let yaml = """
@@ -54,7 +54,7 @@ struct IdentityTests {
               other: {backends: ["\(other.address)"]}
             """
         try await serve(yaml: yaml, stopping: [main, other]) { node in
-            // The first time a password is looked at, afterwards it is known.
+            // The first request verifies the password, and the second hits the cache.
             for _ in 0..<2 {
                 #expect(try node.exchange(self.get("/", "ann", "X-User: root", "x_user: root")).text == "main")
                 #expect(try node.exchange(self.get("/named", "ann", "X-User: bob")).text == "main")
@@ -66,7 +66,7 @@ struct IdentityTests {
         }
     }
 
-    @Test("a user whom no map gives a pool is told that there is nothing")
+    @Test("a user that no map entry matches gets a not-found response")
     func noPool() async throws {
         let main = try Backend.answering()
         let yaml = """
@@ -81,7 +81,7 @@ struct IdentityTests {
         }
     }
 
-    @Test("a limit for each user counts the proven one", arguments: ["{header: x-user}", "\"${header:x-user}\""])
+    @Test("a per-user limit uses the authenticated user", arguments: ["{header: x-user}", "\"${header:x-user}\""])
     func limits(key: String) async throws {
         let limit = "{requests: 2, per: 1h, key: \(key)}"
         let asked =
@@ -98,7 +98,7 @@ struct IdentityTests {
         }
     }
 
-    @Test("other limits come before the proof, so that guesses are slowed down; nobody has a limit by a made-up name")
+    @Test("other limits apply before authentication to slow down guessing, and ignore forged names")
     func guesses() async throws {
         let guesses = (0..<3).map { self.get("/a", "ann", "X-User: \($0)", password: "guess \($0)") }
         let open = (0..<3).map { Request.get("/open", "X-User: \($0)") }
@@ -113,7 +113,7 @@ struct IdentityTests {
         #expect(statuses == [401, 401, 429, 200, 200, 429])
     }
 
-    @Test("backends hear the proven name alone, from every route and in every part of a request")
+    @Test("backends see only the authenticated name, on every route and in every part of a request")
     func backends() async throws {
         let backend = try Backend.answering()
         let shadow = try Backend.answering()
@@ -144,7 +144,7 @@ struct IdentityTests {
         #expect(shadow.requests.allSatisfy { $0.values("x-user") == ["ann"] && $0.trailers.map(\.name) == ["X-Other"] })
     }
 
-    @Test("a service is asked without what the client says of itself, but with what it proves itself by")
+    @Test("the auth service gets the client's credentials but not its identity headers")
     func service() async throws {
         let service = try Backend.answering(Answer.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
         let backend = try Backend.answering()
@@ -170,7 +170,7 @@ struct IdentityTests {
         #expect(backend.requests.map { $0.values("remote-user") } == [["ann"], []])
     }
 
-    @Test("the access log has who was let in, and no name that was only tried")
+    @Test("the access log has authenticated users but not attempted names")
     func log() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

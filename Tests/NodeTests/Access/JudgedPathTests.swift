@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Paths where somebody judges by them")
+@Suite("Paths used in access decisions")
 struct JudgedPathTests {
-    /// Sends requests for targets, and gives the statuses with what the service was told and what the backend got.
+    /// Requests each target, and returns the statuses and what the auth service and the backend received.
     private func exchange(
         _ targets: [String],
         method: String = "GET",
@@ -22,17 +22,17 @@ struct JudgedPathTests {
         return (statuses, service.requests, backend.record.now.targets)
     }
 
-    @Test("a service is asked about the path that the backend gets")
+    @Test("the auth service sees the same path as the backend")
     func same() async throws {
         let targets = [
             ("/public/../admin", "/admin"), ("/public/%2e%2E/admin?x=/../y", "/admin?x=/../y"),
             ("/public/./.%2e/admin", "/admin"),
             ("http://a/public/../admin", "/admin"), ("http://a", "/"), ("/a/..", "/"), ("/..", "/"), ("/a/.", "/a/"),
             ("/public//../../admin", "/admin"),
-            // Many readers take what follows two slashes for a host.
+            // Many parsers treat the segment after two slashes as a host.
             ("//admin/public?x", "/admin/public?x"), ("/\\admin/public", "/admin/public"),
             ("//x/../y/../../z", "/z"),
-            // All this reaches both as it was sent.
+            // These reach both unchanged.
             ("/a//b", "/a//b"), ("/a%2Fb", "/a%2Fb"), ("/a%5cb\\c", "/a%5cb\\c"), ("/a;b=1/c;d", "/a;b=1/c;d"),
             ("/%252e%252e/a%20%zz", "/%252e%252e/a%20%zz"), ("/ü/%C3%BC", "/ü/%C3%BC"),
         ]
@@ -44,7 +44,7 @@ struct JudgedPathTests {
         #expect(told.map { $0["x-original-url"] } == got.map { "http://a" + $0 })
     }
 
-    @Test("a path with two meanings reaches neither the service nor the backend")
+    @Test("an ambiguous path reaches neither the auth service nor the backend")
     func unclear() async throws {
         let targets = [
             "/public/..%2fadmin", "/public/%2e%2e%5Cadmin", "/public/..\\admin", "/public/..;/admin",
@@ -56,7 +56,7 @@ struct JudgedPathTests {
         #expect(told.isEmpty && got.isEmpty)
     }
 
-    @Test("a backend hears of no other path in fields that a client sends")
+    @Test("a client cannot pass a different path to the backend in headers")
     func fields() async throws {
         let (backend, service) = (try Backend.answering(), try Backend.answering())
         let routes = [
@@ -75,7 +75,7 @@ struct JudgedPathTests {
         #expect(service.requests.map { $0.values("x-original-url") } == [["http://a.example/public"]])
     }
 
-    @Test("a question about the server as a whole has no path")
+    @Test("OPTIONS * has no path")
     func server() async throws {
         let (statuses, told, got) = try await self.exchange(["*", "http://a"], method: "OPTIONS")
         #expect(statuses == [200, 200] && got == ["*", "*"])
@@ -84,7 +84,7 @@ struct JudgedPathTests {
     }
 
     @Test(
-        "passwords, tokens and limits by path are for the path that the backend gets, too",
+        "basic auth, JWT and per-path limits also use the path that the backend gets",
         arguments: [
             (listener: "basic_auth: {users: {a: \"{PLAIN}b\"}}", route: ""),
             (listener: "", route: "rate_limit: {requests: 9, key: path}"),
@@ -112,7 +112,7 @@ struct JudgedPathTests {
         #expect(backend.record.now.targets == ["/admin", "/a//b"])
     }
 
-    @Test("the access log has the path as it was sent, whoever was asked about another")
+    @Test("the access log has the original path, not the normalized one")
     func logged() async throws {
         let (backend, service) = (try Backend.answering(), try Backend.answering(Answer.ok("", "Remote-User: alice")))
         let directory = try PrivateDirectory()
@@ -141,7 +141,7 @@ struct JudgedPathTests {
         #expect(text == "/public/../admin?token=REDACTED\n//public/admin\n/x/../body\n")
     }
 
-    @Test("nobody leaves a limit by path by a host in it")
+    @Test("a host-like path prefix cannot bypass a per-path limit")
     func countedPath() async throws {
         let backend = try Backend.answering()
         let limit = "{rate_limit: {requests: 1, per: 1h, key: path}, pool: main}"
@@ -153,7 +153,7 @@ struct JudgedPathTests {
         #expect(backend.record.now.targets == ["/login", "/x/login"])
     }
 
-    @Test("a refusal has the fields of the route that the path leads to")
+    @Test("a rejection has the response headers of the matching route")
     func refused() async throws {
         let backend = try Backend.answering()
         let routes = [

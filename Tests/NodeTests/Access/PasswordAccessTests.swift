@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Passwords")
+@Suite("Basic authentication")
 struct PasswordAccessTests {
-    /// `secret`, by bcrypt with the least and with a high cost.
+    /// bcrypt hashes of `secret`, with the minimum and with a high cost.
     private static let quick = "$2y$04$YmmX6BT6Y7/tZMDtRZKmReF37tbHQBFlrtYLY9NMKKGu4NP6cpFji"
     private static let slow = "$2y$13$YG94lbXEsxIgsfs.xNHHWegif.fKB0Lq/lKitjqHym8CvkBepT3dm"
 
@@ -13,7 +13,7 @@ struct PasswordAccessTests {
         "Authorization: Basic \(Data("\(user):\(password)".utf8).base64EncodedString())"
     }
 
-    @Test("who knows a password gets in, and the backend hears who it is")
+    @Test("a valid password is accepted, and the backend gets the user name")
     func passwords() async throws {
         let backend = try Backend.answering()
         let routes = [
@@ -45,7 +45,7 @@ struct PasswordAccessTests {
         #expect(backend.requests[0].values("remote_user") == [])
     }
 
-    @Test("a body that comes meanwhile arrives whole, and what is sent behind it is answered in its turn")
+    @Test("a body sent during verification arrives intact, and pipelined requests stay in order")
     func bodies() async throws {
         let route = "{basic_auth: {users: {alice: \"\(Self.quick)\"}}, pool: main}"
         let body = String(repeating: "0123456789", count: 50_000)
@@ -66,7 +66,7 @@ struct PasswordAccessTests {
         }
     }
 
-    @Test("a password that takes long to look at holds nobody else up")
+    @Test("a slow password check does not block other requests")
     func slow() async throws {
         let backend = try Backend.answering()
         let routes = [
@@ -86,14 +86,14 @@ struct PasswordAccessTests {
         ) { node in
             let waiting = try node.client()
             try waiting.send(Request.get("/slow", self.credentials("alice")))
-            // The node has it when this one is answered, which came later.
+            // Once this later request completes, the node has received the slow one.
             #expect(try node.get("/other").status == 200)
             #expect(try waiting.response().status == 200)
         }
         #expect(backend.requests.map(\.target) == ["/other", "/slow"])
     }
 
-    @Test("a file of users is followed, and a reload goes on with it")
+    @Test("changes to the password file are picked up, also after a reload")
     func file() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }

@@ -3,11 +3,12 @@ import Testing
 
 @testable import Node
 
-@Suite("Decisions about backends that have left their lists") struct LapsedDecisionTests {
+@Suite("Overrides of backends that left service discovery") struct LapsedDecisionTests {
     private static let subject = Decision.Subject(pool: "web", backend: "10.0.0.1:80", property: .drain)
     private static let key = BackendKey(rawValue: 7)
 
-    /// When the decision ends, by second, as the backend is gone here at these seconds and others name it at those.
+    /// Returns the second at which the override ends, given when the backend is missing locally and when others report
+    /// it.
     private func end(gone: Range<Int>, named: Range<Int> = 0..<0) -> Int? {
         var lapsed = LapsedDecisions()
         for second in 0..<100 {
@@ -19,14 +20,14 @@ import Testing
         return nil
     }
 
-    @Test("they end after 20 s")
+    @Test("an override ends after 20 s")
     func ends() {
         #expect(end(gone: 5..<100) == 25)
         #expect(end(gone: 5..<24) == nil)
     }
 
     @Test(
-        "another member that still has the backend keeps them; one that has dropped it names it for some more seconds"
+        "an override stays while another member reports the backend, allowing for its delayed removal"
     )
     func others() {
         #expect(end(gone: 5..<100, named: 0..<100) == nil)
@@ -34,7 +35,7 @@ import Testing
         #expect(end(gone: 5..<100, named: 0..<60) == 72)
     }
 
-    @Test("what was decided for good shows no end, in the form that earlier releases understand")
+    @Test("a permanent override shows no expiry, in a form that older releases understand")
     func kept() {
         let time = HybridTime(milliseconds: 1_700_000_000_000)
         var decision = Decision(subject: Self.subject, value: 1, time: time, origin: "a")

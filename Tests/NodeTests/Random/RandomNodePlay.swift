@@ -3,13 +3,13 @@ import TestSupport
 @testable import ApusConfiguration
 @testable import Harness
 
-/// Two nodes of one cluster, with clients and reloads at the same time.
+/// Runs a two-node cluster with concurrent random clients and reloads.
 struct RandomNodePlay: Sendable {
-    /// What came of the requests.
+    /// The outcomes of the requests.
     struct Tally {
         /// Requests that clients have sent, and those that a backend has seen.
         var (asked, reached) = (0, 0)
-        /// Answers by their status; 0 stands for streams that the node has reset.
+        /// Response counts by status, with 0 for streams that the node reset.
         var statuses: [Int: Int] = [:]
         var faults: [String] = []
 
@@ -24,13 +24,13 @@ struct RandomNodePlay: Sendable {
     private struct Member {
         let node: RunningNode
         let name: String
-        /// The address of another one that it joins.
+        /// The address of the node to join.
         let seed: String?
     }
 
-    /// Seconds in which every answer has to come; the durations of the configurations are much shorter.
+    /// The response timeout in seconds, far above the configured timeouts.
     private static let patience = 60
-    /// Seconds for all of a play.
+    /// The time limit of the whole scenario in seconds.
     private static let limit = 300
     private static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
@@ -39,7 +39,7 @@ struct RandomNodePlay: Sendable {
     private let keyFile: String
     private let tally: Monitor<Tally>
     private let waits = Waits()
-    /// One for each client.
+    /// One random seed per client.
     private let seeds: [UInt64]
     /// Which node reloads which file.
     private let reloads: [(node: Int, file: Int)]
@@ -147,7 +147,7 @@ struct RandomNodePlay: Sendable {
         return request
     }
 
-    /// Waits for an answer; one that does not come is a fault that tells what was asked.
+    /// Waits for a response, and reports the requests on timeout.
     private func await(_ requests: [DraftRequest], at endpoint: Endpoint, _ body: () throws -> Void) throws {
         let texts = requests.map { "\($0.method) \($0.host)\($0.target) with \($0.body?.utf8.count ?? 0) bytes" }
         let what = "the answer to \(texts.joined(separator: ", ")) at \(endpoint.text)"
@@ -168,7 +168,7 @@ struct RandomNodePlay: Sendable {
             var status = 100
             try self.await([request], at: endpoint) {
                 try client.send(text)
-                // Interim answers come before the one that counts.
+                // Skip interim responses.
                 while (100...199).contains(status), status != 101 {
                     status = try client.response(toHead: request.method == "HEAD").status
                 }
@@ -179,7 +179,7 @@ struct RandomNodePlay: Sendable {
     }
 
     private func askInFrames(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout InputMaker) throws {
-        // Windows that never fill: of connections here, of streams by the setting.
+        // Use flow control windows that never fill, for both the connection and its streams.
         let client = try FrameClient(endpoint, settings: [4: Int(Int32.max)])
         defer { client.stream.close() }
         client.stream.setDeadline(seconds: Self.patience)

@@ -5,10 +5,12 @@ import Testing
 @testable import ApusConfiguration
 @testable import Harness
 
-/// Whole nodes of a cluster with configurations at random, on loopback alone: only in long runs.
+/// Fuzzes clustered nodes with random configurations on loopback.
+///
+/// Enabled only in long runs.
 @Suite struct RandomNodeTrials {
-    /// Keys that this test sets itself, and those that name what it does not run: name servers, authorities, collectors, engines of
-    /// containers, and peers that speak TLS or the PROXY protocol.
+    /// Keys that this test sets itself, and keys that need services it does not run: name servers, CAs, collectors,
+    /// container engines, and TLS or PROXY protocol peers.
     private static let others: Set<String> = [
         "include", "node", "admin", "metrics", "health", "drain", "log", "resolver", "cluster", "certificates",
         "traces", "docker", "rollout", "listeners.ban", "listeners.routes.ban", "listeners.accept_from",
@@ -23,13 +25,13 @@ import Testing
 
     @Test func requestsToRandomNodesComeToAnEnd() async throws {
         let all = Monitor(RandomNodePlay.Tally())
-        // Ordinary runs have none: each takes seconds.
+        // No iterations in normal runs, because each takes seconds.
         try await tryInputs(0) { maker in
             let tally = try await Self.play(&maker)
             all.update { $0.add(tally) }
         }
         let sum = all.now
-        // One seed alone says little.
+        // A single seed is too small a sample.
         if sum.asked > 10_000 {
             #expect(sum.reached * 5 > sum.asked, "a fifth of the requests have to reach a backend: \(sum)")
         }
@@ -65,7 +67,7 @@ import Testing
         return result
     }
 
-    /// Makes sure that a configuration leads nowhere but to this test's own backends.
+    /// Checks that a configuration points only at this test's backends.
     private static func expectOwn(_ configuration: Configuration, _ backends: [Backend]) throws {
         let own = Set(backends.map(\.endpoint))
         for pool in configuration.pools {

@@ -1,8 +1,8 @@
 @testable import Harness
 
-/// What the parts of a trial wait for, so that one without an end tells what it was.
+/// Tracks what a fuzz test is waiting for, so that a hang can be diagnosed.
 final class Waits: Sendable {
-    /// An error with what was waited for when it came.
+    /// An error annotated with the pending wait.
     private struct Failure: Error, CustomStringConvertible {
         let description: String
     }
@@ -14,14 +14,14 @@ final class Waits: Sendable {
 
     private let state = Monitor(State())
 
-    /// Notes what is waited for while `body` runs.
+    /// Records a wait for the duration of `body`.
     func during<Result>(_ what: String, _ body: () throws -> Result) rethrows -> Result {
         let number = self.begin(what)
         defer { self.end(number) }
         return try body()
     }
 
-    /// The same for what does not block; errors tell what it was.
+    /// Records a wait for an async `body`, and annotates its errors.
     func during<Result>(_ what: String, _ body: () async throws -> Result) async throws -> Result {
         let number = self.begin(what)
         defer { self.end(number) }
@@ -44,9 +44,9 @@ final class Waits: Sendable {
 
     private func end(_ number: Int) { self.state.update { $0.open[number] = nil } }
 
-    /// Runs `body` for so many seconds at most.
+    /// Runs `body` with a time limit.
     ///
-    /// - Throws: What `body` throws, or ``WireError/hang`` with all that is waited for then; `body` is left to itself.
+    /// - Throws: The error of `body`, or ``WireError/hang`` with the pending waits, in which case `body` is abandoned.
     func limit(seconds: Int, _ body: @escaping @Sendable () async throws -> Void) async throws {
         let result = Monitor<Result<Void, any Error>?>(nil)
         Task {
@@ -57,7 +57,7 @@ final class Waits: Sendable {
                 result.update { $0 = .failure(error) }
             }
         }
-        // Counted by pauses: where the machine leaves this process little time, there are fewer of them.
+        // Count sleeps instead of wall time, so the limit stretches on an overloaded machine.
         for _ in 0..<(seconds * 200) {
             if let result = result.now { return try result.get() }
             try await Task.sleep(for: .milliseconds(5))

@@ -4,9 +4,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Reloads, drains and stalls while a request is on its way")
+@Suite("Reloads, drains and stalls during in-flight requests")
 struct ChangeUnderWayTests {
-    /// A node of one pool; more keys of the pool come one a line.
+    /// A configuration with one pool, whose extra keys are given one per line.
     private func yaml(_ backends: [String], _ pool: String..., rest: String = "") -> String {
         """
         listeners:
@@ -21,7 +21,7 @@ struct ChangeUnderWayTests {
         """
     }
 
-    /// A backend of one place, which answers when the gate opens.
+    /// A backend limited to one connection, which responds when the gate opens.
     private func busyBackend(_ gate: Gate) throws -> (backend: Backend, entry: String) {
         let backend = try Backend { connection in
             while try connection.request() != nil {
@@ -32,7 +32,7 @@ struct ChangeUnderWayTests {
         return (backend, "{name: busy, address: \"\(backend.address)\", max_connections: 1}")
     }
 
-    @Test("a request that waits after a failed attempt may end in a pool that has become smaller")
+    @Test("a request queued for a retry can complete after its pool shrinks")
     func smallerPool() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -54,7 +54,7 @@ struct ChangeUnderWayTests {
         }
     }
 
-    @Test("a request whose backend fails behind a reload finds another in the new pool")
+    @Test("a request whose backend fails after a reload is retried in the new pool")
     func failureBehindReload() async throws {
         let (held, broken) = (Gate(), Gate())
         let (busy, entry) = try busyBackend(held)
@@ -72,7 +72,7 @@ struct ChangeUnderWayTests {
         let backends = [entry, "{name: breaking, address: \"\(breaking.address)\"}"]
         let before = yaml(backends, "algorithm: least_connections")
         try await serve(yaml: before, stopping: [busy, breaking]) { (node: RunningNode) async throws in
-            // One of them goes to each.
+            // One request goes to each backend.
             let clients = (try node.client(), try node.client())
             for client in [clients.0, clients.1] { try client.send(Request.get()) }
             try busy.record.wait("a request") { $0.requests.count == 1 }
@@ -85,9 +85,9 @@ struct ChangeUnderWayTests {
         }
     }
 
-    @Test("a drain does not make requests forget the time that their connection has")
+    @Test("a drain does not cancel the connect timeout")
     func drainWhileConnecting() async throws {
-        // It never speaks TLS.
+        // This backend never completes the TLS handshake.
         let silent = try Backend { $0.waitForEnd() }
         let entry = "{name: silent, address: \"\(silent.address)\"}"
         let yaml = yaml([entry], "protocol: h2", "tls: {verify: false}", "timeouts: {connect: 500ms}")
@@ -100,7 +100,7 @@ struct ChangeUnderWayTests {
         }
     }
 
-    @Test("a backend that stalls in its answer has no more than its time, though another is being connected to")
+    @Test("a stalled response times out even while another backend is being connected")
     func stallWhileConnecting() async throws {
         let gate = Gate()
         let stalling = try Backend { connection in
@@ -109,7 +109,7 @@ struct ChangeUnderWayTests {
             try connection.send("HTTP/1.1 200 O")
             connection.waitForEnd()
         }
-        // The kernel lets whoever comes wait as long as one that was not accepted is there.
+        // With one unaccepted connection in the backlog, further connects hang.
         let full = try TestSocket.bind(.ip("127.0.0.1", port: 0))
         guard listen(full, 0) == 0 else { throw WireError.system("listen", errno) }
         let port = TestSocket.port(of: full)
@@ -117,7 +117,7 @@ struct ChangeUnderWayTests {
         defer { for descriptor in [guest, full] { close(descriptor) } }
         let backends = [
             "{name: stalling, address: \"\(stalling.address)\"}",
-            // It is tried second, whatever the algorithm draws.
+            // As a backup it is always tried second.
             "{name: full, address: \"127.0.0.1:\(port)\", backup: true}",
         ]
         let yaml = yaml(

@@ -4,14 +4,14 @@ import Testing
 
 @testable import Harness
 
-@Suite("What one client may have at a time")
+@Suite("Per-client concurrency limits")
 struct ClientLimitTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
     private static func refused(_ reason: String) -> String {
         #"apus_listener_errors_total{listener="web",reason="\#(reason)"}"#
     }
 
-    /// A backend that answers what is for `/slow` only when it is told to.
+    /// A backend that holds responses to `/slow` until released.
     private static func slow(until isOver: Monitor<Bool>) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
@@ -21,9 +21,9 @@ struct ClientLimitTests {
         }
     }
 
-    /// Whether a backend that speaks first gets to speak.
+    /// Whether the client receives the backend's greeting.
     ///
-    /// A reset may come before the client has noticed that it is connected.
+    /// A reset may arrive before the client's connect returns.
     private static func isLetIn(_ client: @autoclosure () throws -> Client) throws -> Bool {
         do {
             return try client().line() != nil
@@ -32,7 +32,7 @@ struct ClientLimitTests {
         }
     }
 
-    /// Whether a node lets its client in exactly once more.
+    /// Whether the node admits exactly one more connection from the client.
     private static func hasOnePlace(_ node: RunningNode) throws -> Bool {
         let last: Client
         do {
@@ -44,7 +44,7 @@ struct ClientLimitTests {
         return try isLetIn(last) && !isLetIn(node.client())
     }
 
-    @Test("requests beyond the limit are answered 429 while as many others are under way", arguments: [false, true])
+    @Test("concurrent requests over the limit get 429", arguments: [false, true])
     func requests(isRoutes: Bool) async throws {
         let isOver = Monitor(false)
         let backend = try Self.slow(until: isOver)
@@ -68,7 +68,7 @@ struct ClientLimitTests {
         }
     }
 
-    @Test("connections beyond the limit are reset; clients that are spared have none; a reload keeps the count")
+    @Test("connections over the limit are reset, exempt clients are unlimited, and a reload keeps the count")
     func connections() async throws {
         let backend = try Backend.talking("a")
         func yaml(_ limit: Int) -> String {
@@ -94,7 +94,7 @@ struct ClientLimitTests {
         }
     }
 
-    @Test("clients behind a front are told apart by its PROXY header, and the front itself has no limit")
+    @Test("clients behind a load balancer are limited by their PROXY address, and the balancer is not")
     func front() async throws {
         let backend = try Backend.talking("a")
         let limits =
@@ -117,7 +117,7 @@ struct ClientLimitTests {
         }
     }
 
-    @Test("sessions beyond the limits lose what their client sends")
+    @Test("datagrams of UDP sessions over the limits are dropped")
     func sessions() async throws {
         let backend = try DatagramBackend.echoing("one")
         let limits = "client_limit: {sessions: 2}, rate_limit: {sessions: 4, per: 1h}"
@@ -131,7 +131,7 @@ struct ClientLimitTests {
             try await node.until(lost("client_limit"), is: 1)
             let other = try DatagramSocket(to: node.endpoint("dns"), from: .ip("127.0.0.9", port: 0))
             #expect(try other.exchange("c") == "one:c")
-            // All together have begun as many as may come in an hour.
+            // The shared hourly session limit is now used up.
             try DatagramSocket(to: node.endpoint("dns"), from: .ip("127.0.0.8", port: 0)).send("d")
             try await node.until(lost("rate_limited"), is: 1)
             for client in clients { #expect(try client.exchange("a") == "one:a") }
@@ -149,7 +149,7 @@ struct ClientLimitTests {
             for node in [one, two] { try await node.untilLiving("one", "two") }
             let clients = try (0..<3).map { _ in try one.client() }
             for client in clients { #expect(try Self.isLetIn(client)) }
-            // One place is left, which the second node knows once it has heard of the others.
+            // One slot is left, which the second node learns through gossip.
             while try !Self.hasOnePlace(two) {}
             for client in clients { client.close() }
             try await one.until("apus_listener_connections{listener=\"web\"}", is: 0)

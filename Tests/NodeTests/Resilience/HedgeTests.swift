@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Requests that two backends have at a time")
+@Suite("Hedged requests")
 struct HedgeTests {
-    /// Two backends, each of which does what the number of the attempt asks for, whichever gets it first.
+    /// Two backends whose behavior depends on the attempt number, whichever is tried first.
     private static func backends(
         _ attempts: Monitor<Int>,
         _ act: @escaping @Sendable (Int, BackendConnection) throws -> Void
@@ -23,7 +23,7 @@ struct HedgeTests {
 
     private static let pool = "passive_health: off\nretries: {per_try_timeout: 50ms, hedge: true}"
 
-    @Test("the second backend's answer serves when it comes first")
+    @Test("the hedge's response is used if it arrives first")
     func secondWins() async throws {
         let ended = Monitor(false)
         let backends = try Self.backends(Monitor(0)) { attempt, connection in
@@ -34,13 +34,13 @@ struct HedgeTests {
         try await serve(backends[0], backends[1], pool: Self.pool) { (node: RunningNode) async throws in
             let client = try node.client()
             #expect(try client.get().text == "2")
-            // Nobody waits for the first any more.
+            // The first attempt is cancelled.
             try ended.wait("the end of its connection") { $0 }
             #expect(try client.get().text == "3")
         }
     }
 
-    @Test("the first backend's answer serves when it comes after all", arguments: [false, true])
+    @Test("the original response is used if it arrives first", arguments: [false, true])
     func firstWins(secondFails: Bool) async throws {
         let attempts = Monitor(0)
         let backends = try Self.backends(attempts) { attempt, connection in
@@ -64,7 +64,7 @@ struct HedgeTests {
     private static let choosy = "passive_health: off\nretries: {on: [503], per_try_timeout: 50ms, hedge: true}"
 
     @Test(
-        "an answer that is a reason for another backend leaves the request with the one that has it",
+        "after a retryable response, the request stays with the other attempt",
         arguments: [1, 2],
         [Answer.status("503 Service Unavailable", "busy"), "HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n"]
     )
@@ -75,7 +75,7 @@ struct HedgeTests {
         let backends = try Self.backends(attempts) { attempt, connection in
             try attempts.wait("the second attempt") { $0 >= 2 }
             guard attempt <= 2 else { return try connection.send(Answer.ok("\(attempt)")) }
-            // Both heads come in two pieces: no backend may have the other's.
+            // Both heads arrive in two chunks, which must not be mixed up.
             let answer = attempt == refusing ? refusal : Answer.ok("\(attempt)")
             if attempt != refusing { try halves.wait("the refusal's first bytes") { $0 == 1 } }
             try connection.send(String(answer.prefix(20)))
@@ -98,14 +98,14 @@ struct HedgeTests {
         }
     }
 
-    @Test("when both refuse, the client gets the later refusal")
+    @Test("if both attempts fail, the client gets the later response")
     func bothRefuse() async throws {
         let attempts = Monitor(0)
         let isRefused = Monitor(false)
         let backends = try Self.backends(attempts) { attempt, connection in
             try attempts.wait("the second attempt") { $0 >= 2 }
             if attempt == 2 { try isRefused.wait("the first refusal") { $0 } }
-            // The connection ends with its answer: when the other side sees that, it has read the answer.
+            // The connection closes after the response, which shows that the node has read it.
             try connection.send(Answer.status("503 Service Unavailable", "\(attempt)", "Connection: close"))
             guard attempt == 1 else { return }
             connection.waitForEnd()
@@ -119,7 +119,7 @@ struct HedgeTests {
         }
     }
 
-    @Test("a client that goes away leaves neither of them with its request")
+    @Test("a client disconnect cancels both attempts")
     func clientGone() async throws {
         let attempts = Monitor(0)
         let backends = try Self.backends(attempts) { _, connection in connection.waitForEnd() }

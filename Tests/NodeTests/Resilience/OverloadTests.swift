@@ -3,10 +3,11 @@ import Testing
 
 @testable import Harness
 
-@Suite("More clients than there is room for")
+@Suite("Overload protection")
 struct OverloadTests {
-    /// Runs a node with places for few clients, on a Unix socket: at a port, another test's client that comes too late for its
-    /// own node could take one.
+    /// Runs a node with few connection slots.
+    ///
+    /// It uses a Unix socket, because another test's stray client could take a slot on a port.
     private static func serveFew(
         _ backend: Backend,
         listener: String = "",
@@ -25,7 +26,7 @@ struct OverloadTests {
         try await serve(yaml: "\n" + yaml, stopping: [backend], body)
     }
 
-    @Test("a listener leaves what exceeds its limit in the kernel's queue until a connection ends")
+    @Test("connections over a listener's limit wait in the backlog")
     func listener() async throws {
         let backend = try Backend.answering()
         try await Self.serveFew(backend, listener: ", max_connections: 2") { (node: RunningNode) async throws in
@@ -33,13 +34,13 @@ struct OverloadTests {
             for client in clients { #expect(try client.get("/in").status == 200) }
             let waiting = try node.client()
             try waiting.send(Request.get("/waits"))
-            // The event loop has had its chance, several times.
+            // Give the event loop several chances to accept.
             for client in clients { #expect(try client.get("/in").status == 200) }
             #expect(try await node.metric("apus_listener_connections{listener=\"web\"}") == 2)
             #expect(!backend.requests.contains { $0.target == "/waits" })
             clients[0].close()
             #expect(try waiting.response().status == 200)
-            // The next one needs the next place.
+            // The next client needs another free slot.
             let next = try node.client()
             try next.send(Request.get("/next"))
             waiting.close()
@@ -47,7 +48,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("a reload that lifts the limit lets in who waits")
+    @Test("a reload that raises the limit admits waiting clients")
     func reload() async throws {
         let (backend, directory) = (try Backend.answering(), try PrivateDirectory())
         defer {
@@ -72,7 +73,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("clients beyond the node's limit are answered 503 and told when to come again")
+    @Test("clients over the node's limit get 503 with Retry-After")
     func node() async throws {
         let backend = try Backend.answering()
         try await Self.serveFew(backend, node: ", max_connections: 2") { (node: RunningNode) async throws in
@@ -83,7 +84,7 @@ struct OverloadTests {
             OwnAnswerTests.expect(answer, 503, "connection_limit_reached", closes: true)
             #expect(answer["retry-after"] == "1")
             #expect(try turnedAway.hasEnded())
-            // One that speaks HTTP/2 gets SETTINGS and GOAWAY, without a stream that was looked at.
+            // An HTTP/2 client gets SETTINGS and GOAWAY, with no stream processed.
             let modern = try node.client()
             try modern.send("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
             let frames = try modern.stream.readToEnd()
@@ -96,7 +97,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("a listener for TCP has places too, and whoever comes beyond the node's is cut off")
+    @Test("TCP listeners have limits too, and clients over the node's limit are disconnected")
     func streams() async throws {
         let (backend, directory) = (try Backend { $0.waitForEnd() }, try PrivateDirectory())
         defer { directory.remove() }
@@ -111,7 +112,7 @@ struct OverloadTests {
         try await serve(yaml: yaml, stopping: [backend]) { (node: RunningNode) async throws in
             let first = try Client(node.endpoint("few"))
             try backend.record.wait("the first connection") { $0.connections == 1 }
-            // It waits, while another listener takes the last place of the node.
+            // This client waits while another listener takes the node's last slot.
             let waiting = try Client(node.endpoint("few"))
             let other = try node.client()
             try backend.record.wait("the second connection") { $0.connections == 2 }
@@ -124,10 +125,10 @@ struct OverloadTests {
         }
     }
 
-    @Test("as long as memory is short only a few clients are served")
+    @Test("only a few clients are served under memory pressure")
     func memory() async throws {
         let backend = try Backend.answering()
-        // The tests alone take more.
+        // The test process alone exceeds this limit.
         try await Self.serveFew(backend, node: ", max_memory: 16MiB") { (node: RunningNode) async throws in
             let client = try node.client()
             #expect(try client.get().status == 200)
@@ -140,7 +141,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("one request more than may be under way is answered 503", arguments: ["listener", "node"])
+    @Test("a request over the concurrency limit gets 503", arguments: ["listener", "node"])
     func requests(limited: String) async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -168,7 +169,7 @@ struct OverloadTests {
 
     // MARK: Slow clients
 
-    @Test("a client that sends its body in drops is answered 408 where a rate is asked for")
+    @Test("a client that sends its body below min_rate gets 408")
     func slowSender() async throws {
         let backend = try Backend.answering()
         let listener = "limits: {min_rate: 100KiB}\ntimeouts: {body: 200ms}"
@@ -177,7 +178,7 @@ struct OverloadTests {
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n")
             let isAnswered = Monitor(false)
             startThread {
-                // Often enough for the timeout.
+                // Send often enough to avoid the body timeout.
                 while !isAnswered.now, (try? client.send("x")) != nil { usleep(20_000) }
             }
             defer { isAnswered.update { $0 = true } }
@@ -185,7 +186,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("a client that reads its answer too slowly loses its connection where a rate is asked for")
+    @Test("a client that reads below min_rate is disconnected")
     func slowReader() async throws {
         let total = 64 << 20
         let backend = try Backend { connection in
@@ -200,7 +201,7 @@ struct OverloadTests {
             try client.send(Request.get())
             #expect(try client.stream.readHead()?.status == 200)
             var count = 0
-            // Something each time that it is looked at, and far from enough.
+            // Make progress between checks, but far below the minimum rate.
             while count < total, (try? client.stream.read(1 << 16)) != nil {
                 count += 1 << 16
                 usleep(10_000)
@@ -209,7 +210,7 @@ struct OverloadTests {
         }
     }
 
-    @Test("so does one that takes the rest of answers too slowly which are complete and wait for it")
+    @Test("min_rate also applies to complete responses that are still buffered")
     func slowEnd() async throws {
         let body = String(repeating: "x", count: 60_000)
         let listener = "limits: {min_rate: 1GiB}\n    timeouts: {idle: 200ms}"
@@ -218,7 +219,7 @@ struct OverloadTests {
         try await serve(routes: routes, pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in
             let client = try Client(node.endpoint, receiveBuffer: 1 << 12)
-            // More than the kernel holds.
+            // More than the socket buffers hold.
             try client.send(String(repeating: Request.get("/own"), count: 50))
             var count = 0
             while count < 50 * body.count, (try? client.stream.read(1 << 11)) != nil {

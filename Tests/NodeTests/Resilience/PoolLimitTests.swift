@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Limits of whole pools")
+@Suite("Pool-wide limits")
 struct PoolLimitTests {
     /// Backends that hold requests for paths with `held` until the gate opens.
     private static func holding(_ gate: Gate) throws -> [Backend] {
@@ -16,7 +16,7 @@ struct PoolLimitTests {
         }
     }
 
-    @Test("what exceeds a pool's limit waits, though every backend has room")
+    @Test("requests over a pool's limit are queued even if every backend has capacity")
     func queue() async throws {
         let gate = Gate()
         let backends = try Self.holding(gate)
@@ -25,7 +25,7 @@ struct PoolLimitTests {
             (node: RunningNode) async throws in
             let held = try (0..<2).map { _ in try node.client() }
             for client in held { try client.send(Request.get("/held")) }
-            // In turn, so that each has one.
+            // Each backend gets one request.
             for backend in backends { try backend.record.wait("a request") { $0.requests.count == 1 } }
             let waiting = try node.client()
             try waiting.send(Request.get("/waits"))
@@ -37,7 +37,7 @@ struct PoolLimitTests {
         }
     }
 
-    @Test("the limit is the whole cluster's")
+    @Test("the limit is cluster-wide")
     func cluster() async throws {
         let gate = Gate()
         let backends = try Self.holding(gate)
@@ -48,7 +48,7 @@ struct PoolLimitTests {
             for node in [one, two] { try await node.untilLiving("one", "two") }
             let held = try (0..<2).map { _ in try one.client() }
             for client in held { try client.send(Request.get("/held")) }
-            // In turn, so that each has one.
+            // Each backend gets one request.
             for backend in backends { try backend.record.wait("a request") { $0.requests.count == 1 } }
             while try await two.admin("/v1/pools").text.split(separator: "\"cluster\":1").count < 3 {}
             let waiting = try two.client()

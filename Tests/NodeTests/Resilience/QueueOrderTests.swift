@@ -22,7 +22,7 @@ struct QueueOrderTests {
               main: {backends: [{address: "\(backend.address)", max_connections: 1}]}
             """
         try await serve(yaml: "\n" + yaml, stopping: [backend]) { (node: RunningNode) async throws in
-            // Connections go to the event loops in turn: with two at a time the loops have different numbers of requests.
+            // Connections are assigned to event loops round robin, so using two at a time loads the loops unevenly.
             let clients = try (0..<12).map { _ in try node.client() }
             let order = [0, 3, 6, 1, 9, 4, 2, 7, 10, 5, 8, 11]
             for (number, client) in order.enumerated() {

@@ -3,26 +3,26 @@ import Testing
 
 @testable import Harness
 
-/// Limits whose tokens come once an hour, so that no test has to be fast.
+/// These limits refill hourly, so no test depends on timing.
 @Suite("Rate limits")
 struct RateLimitTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
-    @Test("a client that comes too often is answered 429, and others go on")
+    @Test("a client over the limit gets 429, and others are unaffected")
     func client() async throws {
         let backend = try Backend.answering()
         let limit = "rate_limit: {requests: 2, per: 1h, key: client_ip}"
         try await serve(backend, listener: limit, rest: Self.admin) { (node: RunningNode) async throws in
             let greedy = try Client(node.endpoint, from: .ip("127.0.0.9", port: 0))
             for _ in 0..<2 { #expect(try greedy.get().status == 200) }
-            // A request with a small body does not cost the client its connection.
+            // Rejecting a request with a small body keeps the connection open.
             for request in [Request.get(), Request.with("POST", body: "order")] {
                 let answer = try greedy.exchange(request)
                 OwnAnswerTests.expect(answer, 429, "http_request_denied")
                 let seconds = try #require(Int(answer["retry-after"] ?? ""))
                 #expect((1...1_800).contains(seconds))
             }
-            // Another connection is the same client.
+            // A new connection counts as the same client.
             #expect(try Client(node.endpoint, from: .ip("127.0.0.9", port: 0)).get().status == 429)
             #expect(try Client(node.endpoint, from: .ip("127.0.0.8", port: 0)).get().status == 200)
             #expect(backend.requests.count == 3)
@@ -30,7 +30,7 @@ struct RateLimitTests {
         }
     }
 
-    @Test("behind a proxy that is trusted, each of its clients has a limit of its own")
+    @Test("clients behind a trusted proxy have separate limits")
     func trueClient() async throws {
         let limit = "rate_limit: {requests: 1, per: 1h, key: client_ip}\ntrusted_proxies: 127.0.0.1"
         try await serve(.answering(), listener: limit) { node in
@@ -41,7 +41,7 @@ struct RateLimitTests {
         }
     }
 
-    @Test("a route has a limit besides its listener's, by what it names")
+    @Test("a route's limit applies by its key, in addition to the listener's")
     func route() async throws {
         let backend = try Backend.answering()
         let routes = [
@@ -57,14 +57,14 @@ struct RateLimitTests {
             #expect(users == [200, 200, 429])
             let bodies = try (0..<2).map { _ in try client.exchange(Request.with("POST", body: #"{"a": 1}"#)).status }
             #expect(bodies == [200, 429])
-            // All of these have counted for the listener.
+            // All these requests also counted against the listener's limit.
             let others = try (0..<5).map { _ in try client.get("/other").status }
             #expect(others == [200, 200, 200, 200, 429])
         }
     }
 
     @Test(
-        "a refusal has the fields that its route sets, and OPTIONS requests have a bucket of their own",
+        "a 429 has its route's response headers, and OPTIONS requests use a separate bucket",
         arguments: [false, true],
         ["*", "${header:origin}"]
     )
@@ -88,7 +88,7 @@ struct RateLimitTests {
         }
     }
 
-    @Test("a path has one limit, however it is written")
+    @Test("all spellings of a path share one limit")
     func spelling() async throws {
         let backend = try Backend.answering()
         let route = "{match: {path: /search}, rate_limit: {requests: 2, per: 1h, key: path}, pool: main}"
@@ -100,7 +100,7 @@ struct RateLimitTests {
         }
     }
 
-    @Test("a reload leaves what was used")
+    @Test("a reload does not reset the buckets")
     func reload() async throws {
         let backend = try Backend.answering()
         defer { backend.stop() }
@@ -117,7 +117,7 @@ struct RateLimitTests {
         }
     }
 
-    @Test("the nodes of a cluster keep to a limit together")
+    @Test("a limit is shared across the cluster")
     func cluster() async throws {
         let backend = try Backend.answering()
         let limits = "rate_limit: {requests: 5, per: 1h, key: {header: x-user}}"
@@ -125,7 +125,7 @@ struct RateLimitTests {
         try await withCluster(pools: pools, listener: limits, stopping: [backend]) { cluster in
             let (one, two) = (try await cluster.start("one"), try await cluster.start("two"))
             for node in [one, two] { try await node.untilLiving("one", "two") }
-            // Enough of them that the first are known to all before the last are through.
+            // Enough users that the first have been gossiped before the last are done.
             let users = (0..<100).map { "X-User: \($0)" }
             let client = try one.client()
             for user in users {

@@ -8,7 +8,7 @@ struct RetryPlanTests {
     private static let statuses = "on: [connect_failure, reset, 502, 503]"
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
-    /// A backend that is busy, with a page that says so.
+    /// A backend that responds with a busy page.
     private static func busy() throws -> Backend {
         try Backend.answering(Answer.status("503 Service Unavailable", "busy"))
     }
@@ -17,7 +17,7 @@ struct RetryPlanTests {
 
     // MARK: Statuses
 
-    @Test("an answer whose status is a reason is nobody's, and its connection is kept")
+    @Test("a retryable response is discarded, and its connection is reused")
     func status() async throws {
         let (busy, working) = (try Self.busy(), try Backend.answering())
         try await serve(busy, working, pool: self.pool("{\(Self.statuses)}")) { (node: RunningNode) async throws in
@@ -32,7 +32,7 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("a status that is no reason goes to the client, as does one after the last backend")
+    @Test("a non-retryable status reaches the client, as does the last backend's")
     func statusForTheClient() async throws {
         let failing = try Backend.answering(Answer.status("500 Internal Server Error", "no"))
         try await serve(failing, try Backend.answering(), pool: self.pool("{\(Self.statuses)}")) {
@@ -48,7 +48,7 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("only where it is allowed a POST goes to a second backend, with its body", arguments: [false, true])
+    @Test("a POST is retried with its body only if non_idempotent is set", arguments: [false, true])
     func nonIdempotent(isAllowed: Bool) async throws {
         let busy = try Self.busy()
         let working = try Backend { connection in
@@ -68,7 +68,7 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("an answer that comes in pieces is read to its end, one that is long is not", arguments: [true, false])
+    @Test("a short discarded response is drained, and a long one is not", arguments: [true, false])
     func restOfTheAnswer(isShort: Bool) async throws {
         let gate = Gate()
         let busy = try Backend { connection in
@@ -95,9 +95,9 @@ struct RetryPlanTests {
         }
     }
 
-    // MARK: Time
+    // MARK: Timeouts
 
-    @Test("a backend that is slower than an attempt may take loses the request to another one")
+    @Test("a request is retried after the per-attempt timeout")
     func late() async throws {
         let hanging = try Backend { connection in
             _ = try connection.request()
@@ -112,11 +112,11 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("the last backend has the whole time for its answer")
+    @Test("the last backend gets the full response timeout")
     func lastIsWaitedFor() async throws {
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                // Several times what an attempt may take.
+                // Several times the per-attempt timeout.
                 usleep(200_000)
                 try connection.send(Answer.ok("late"))
             }
@@ -127,7 +127,7 @@ struct RetryPlanTests {
         }
     }
 
-    // MARK: Bounds
+    // MARK: Limits
 
     @Test("without retries a request has one attempt, for a pool or for a route")
     func off() async throws {
@@ -156,7 +156,7 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("a budget ends what would multiply the load of a pool that fails")
+    @Test("the retry budget prevents a retry storm")
     func budget() async throws {
         let (busy, working) = (try Self.busy(), try Backend.answering())
         let retries = self.pool("{\(Self.statuses), budget: 0%}")
@@ -170,7 +170,7 @@ struct RetryPlanTests {
         }
     }
 
-    @Test("no more requests than allowed are with their second backend at a time")
+    @Test("concurrent retries are limited")
     func limit() async throws {
         let attempts = Monitor<[String: Int]>([:])
         let gate = Gate()

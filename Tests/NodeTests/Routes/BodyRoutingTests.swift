@@ -7,7 +7,7 @@ import Testing
 struct BodyRoutingTests {
     private static let byJSON = "{match: {body: {json_pointer: /user/plan, equals: gold, limit: 1KiB}}, pool: gold}"
 
-    /// Two pools that answer with their name and the body they got.
+    /// Two pools that respond with their name and the request body.
     private func serveTwo<Result>(
         _ routes: [String] = [Self.byJSON, "{pool: main}"],
         listener: String = "",
@@ -33,7 +33,7 @@ struct BodyRoutingTests {
         return "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n\(chunks)0\r\nX-T: 1\r\n\r\n"
     }
 
-    @Test("the pool is chosen by the body, which arrives whole in either framing, on a connection that goes on")
+    @Test("the body selects the pool and arrives intact in either framing, with keep-alive")
     func chooses() async throws {
         try await serveTwo { node, gold, _ in
             let client = try node.client()
@@ -69,7 +69,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("a request gives the same however it is split into two writes")
+    @Test("the result is the same however the request is split into two writes")
     func everySplit() async throws {
         try await serveTwo { node, gold, _ in
             let client = try node.client()
@@ -84,7 +84,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("requests that are pipelined behind a body are answered in order")
+    @Test("requests pipelined after a body get responses in order")
     func pipelined() async throws {
         try await serveTwo { node, _, _ in
             let client = try node.client()
@@ -95,7 +95,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("the node says 100 itself when it needs the body, and the backend is not asked to")
+    @Test("the node sends 100 Continue itself when it needs the body, and does not forward Expect")
     func expectation() async throws {
         try await serveTwo { node, gold, main in
             let client = try node.client()
@@ -107,7 +107,7 @@ struct BodyRoutingTests {
             try client.send(json)
             #expect(try client.response().text == "gold:" + json)
             #expect(gold.requests.first?["expect"] == nil)
-            // A body that is announced to be too long is not asked for: whether to go on is the backend's to say.
+            // For an oversized Content-Length, the backend decides whether to send 100 Continue.
             try client.send("POST / HTTP/1.1\r\nHost: a\r\n\(fields)Content-Length: 2000\r\n\r\n")
             try client.send(String(repeating: "x", count: 2_000))
             #expect(try client.response().text.count == 2_005)
@@ -115,14 +115,14 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("a client that stalls in the body is answered 408, however it drips", arguments: [true, false])
+    @Test("a stalled or trickled body gets 408", arguments: [true, false])
     func stalls(drips: Bool) async throws {
         try await serveTwo(listener: "timeouts: {body: 300ms}") { node, gold, main in
             let client = try node.client()
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1001\r\n\r\n{")
             if drips {
-                // A deadline that each part moved would never come. The body takes 20 s, so that no busy machine reads the
-                // whole of it before it looks at the time.
+                // A deadline extended by each chunk would never fire. The body takes 20 s, so even a busy machine
+                // checks the deadline before reading it all.
                 startThread {
                     for _ in 0..<1_000 {
                         guard (try? client.send(" ")) != nil else { return }
@@ -136,7 +136,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("broken chunks are answered 400 and reach nobody; a client that goes reaches nobody either")
+    @Test("malformed chunks get 400, and neither they nor an aborted request reach a backend")
     func broken() async throws {
         try await serveTwo { node, gold, main in
             let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
@@ -150,7 +150,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("a request without a route is answered 404 and the connection goes on, since its body was read")
+    @Test("an unrouted request gets 404 and keeps its connection, since its body was read")
     func withoutRoute() async throws {
         try await serveTwo([Self.byJSON]) { node, _, _ in
             let client = try node.client()
@@ -160,12 +160,12 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("a held request goes to another backend when the connection it was sent over was stale")
+    @Test("a buffered request is retried after a stale pooled connection")
     func staleConnection() async throws {
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try connection.send(Answer.ok("\(connection.index):\(request.text)"))
-            // The next request arrives, and the connection ends without an answer.
+            // Close on the next request without responding.
             _ = try connection.request()
         }
         let routes = ["{match: {body: {regex: hello}}, pool: main}"]
@@ -176,7 +176,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("forms, expressions and other actions go by the body as well")
+    @Test("form and regex conditions and other actions work on the body too")
     func otherConditions() async throws {
         let routes = [
             "{match: {body: {form_field: \"tenant id\", equals: \"a&b\"}}, pool: gold}",
@@ -197,7 +197,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("a reload while a body is held routes by the new configuration")
+    @Test("a request whose body is buffering during a reload uses the new routes")
     func reload() async throws {
         let backend = try Backend.answering(Answer.ok("old"))
         let other = try Backend.answering(Answer.ok("new"))
@@ -223,7 +223,7 @@ struct BodyRoutingTests {
         }
     }
 
-    @Test("bodies that wait for a backend count as held, so that there is a bound on all of them")
+    @Test("bodies of queued requests count toward the total buffer limit")
     func waitingBodies() async throws {
         let gate = Gate()
         let backend = try Backend { connection in
@@ -248,7 +248,7 @@ struct BodyRoutingTests {
             let body = post("[" + String(repeating: " ", count: 1_000_000) + "]")
             var clients: [Client] = []
             var statuses: [Int] = []
-            // One after another, so that all but the last one are looked at and wait.
+            // Send sequentially, so that all but the last are inspected and queued.
             let refused = #"apus_listener_errors_total{listener="web",reason="resources_exhausted"}"#
             let end = ContinuousClock.now + .seconds(300)
             for index in 0..<75 {

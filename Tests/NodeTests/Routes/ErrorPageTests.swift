@@ -7,7 +7,7 @@ struct ErrorPageTests {
     private static let browser = "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
     private static let program = "Accept: application/json"
 
-    @Test("browsers get a page, programs a document, and all others the line that they always got")
+    @Test("browsers get HTML, API clients get JSON, and others get plain text")
     func usual() async throws {
         let gone = try Backend.refusing()
         try await serve(routes: ["{match: {path_prefix: /gone}, pool: gone}"], pools: ["gone": gone]) { node in
@@ -27,7 +27,7 @@ struct ErrorPageTests {
         }
     }
 
-    @Test("operators' pages go first, with escaped values, and are read again on reload")
+    @Test("custom pages take precedence, escape their values, and are reread on reload")
     func own() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -48,7 +48,7 @@ struct ErrorPageTests {
             """
         try await serve(yaml: yaml, stopping: [gone]) { node in
             let client = try node.client()
-            // Those that take anything, too.
+            // This includes clients that accept any type.
             let missing = try client.get("/a'b", "X-A: <b>&")
             #expect(missing.status == 404 && missing["content-type"] == "text/html; charset=utf-8")
             #expect(missing.text == "<p>404 Not Found /a&#39;b &lt;b&gt;&amp; ${none}</p>")
@@ -68,7 +68,7 @@ struct ErrorPageTests {
         }
     }
 
-    @Test("what a backend wrote for programs stays, unless its route says otherwise")
+    @Test("a backend's machine-readable error is kept unless the route overrides it")
     func programs() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -89,7 +89,7 @@ struct ErrorPageTests {
         }
     }
 
-    @Test("a backend's error gives way where that is asked for, and its connection serves on")
+    @Test("a backend's error is intercepted if configured, and its connection is reused")
     func intercepted() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {

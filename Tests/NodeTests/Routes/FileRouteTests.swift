@@ -4,12 +4,12 @@ import Testing
 
 @testable import Harness
 
-/// Routes that serve the files of a folder.
-@Suite("Files")
+/// Routes that serve static files from a directory.
+@Suite("Static files")
 struct FileRouteTests {
     private static let long = String((0..<3_000_000).map { Character(Unicode.Scalar(UInt8(97 + $0 * 31 % 26))) })
 
-    /// Runs a node whose route has a folder with a long and a short file.
+    /// Runs a node that serves a directory with a large and a small file.
     private func serve(
         _ keys: String = "",
         listener: String = "",
@@ -26,15 +26,15 @@ struct FileRouteTests {
         ) { try await body($0, folder) }
     }
 
-    @Test("a long file that is compressed arrives whole, also from a stored result")
+    @Test("a large compressed file arrives intact, also from the cache")
     func compressed() async throws {
         try await serve(", compression: true") { node, folder in
             let text = (0..<70_000).map { _ in String(UInt64.random(in: 0 ... .max), radix: 36) }.joined()
             _ = try folder.write("random.txt", text)
-            // Data in the format of gzip end with their plain length.
+            // A gzip stream ends with the uncompressed length.
             let end = withUnsafeBytes(of: UInt32(text.utf8.count).littleEndian) { Array($0) }
             let client = try Client(node.endpoint, receiveBuffer: 4_096)
-            // All at once, so that the answers fill the connection and have to wait for the client.
+            // Pipeline the requests, so the responses fill the socket and must wait for the client.
             try client.send(String(repeating: Request.get("/random.txt", "Accept-Encoding: gzip"), count: 40))
             for _ in 0..<40 { try #require(Array(try client.response().body.suffix(4)) == end) }
         }
@@ -67,7 +67,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("streams of HTTP/2 get files, too")
+    @Test("files are served over HTTP/2")
     func streams() async throws {
         try await serve { node, _ in
             let client = try FrameClient(node.endpoint, settings: [4: 8_000_000])
@@ -77,7 +77,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("where there is no file, the client is told, or the pool answers")
+    @Test("a missing file gets 404 or falls back to the pool")
     func missing() async throws {
         try await serve { node, _ in
             let client = try node.client()
@@ -96,7 +96,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("a file that becomes shorter ends the connection, so that nobody takes the part for the whole")
+    @Test("a file truncated during transfer closes the connection, so it does not look complete")
     func shorter() async throws {
         try await serve { node, folder in
             let client = try Client(node.endpoint, receiveBuffer: 4_096)
@@ -107,7 +107,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("the path of a file may have values of the request")
+    @Test("the file path may contain request variables")
     func writtenPath() async throws {
         let folder = try PrivateDirectory()
         defer { folder.remove() }
@@ -121,7 +121,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("the path of a file may have such values beside an answer for missing files")
+    @Test("a templated file path works together with a response for missing files")
     func writtenPathBesideAnswer() async throws {
         let folder = try PrivateDirectory()
         defer { folder.remove() }
@@ -136,7 +136,7 @@ struct FileRouteTests {
         }
     }
 
-    @Test("a folder by another prefix is one with a slash at its end")
+    @Test("a directory behind a rewritten prefix gets a trailing slash")
     func otherPrefix() async throws {
         let folder = try PrivateDirectory()
         defer { folder.remove() }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Maps")
 struct MapTests {
-    @Test("a map of hosts chooses pools, and is followed when its file changes")
+    @Test("a host map selects pools and follows changes to its file")
     func pools() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -35,7 +35,7 @@ struct MapTests {
             #expect(try ask("a.blog.example") == 200)
             #expect(try ask("other.example") == 404)
             #expect(try ask("shop.example", "User-Agent: GoogleBot/1") == 403)
-            // A file that cannot be used changes nothing.
+            // An invalid file changes nothing.
             _ = try directory.write("hosts", "other.example\n")
             #expect(try ask("shop.example") == 200)
             _ = try directory.write("hosts", "other.example shop\n")

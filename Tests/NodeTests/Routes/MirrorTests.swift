@@ -27,7 +27,7 @@ struct MirrorTests {
         try backend.record.wait("\(count) copies") { $0.requests.count >= count }
     }
 
-    @Test("the copy is the request itself, body and all, over kept connections")
+    @Test("the mirror gets the same request and body over pooled connections")
     func copies() async throws {
         let shadow = try Backend.answering(Answer.status("500 No", "shadow"))
         try await serveMirror(to: shadow) { node, main in
@@ -54,7 +54,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a connection that a copy has logged in gets no other copy")
+    @Test("a mirror connection with connection-based authentication is not reused")
     func connectionLogin() async throws {
         let shadow = try Backend.answering()
         try await serveMirror(to: shadow) { node, _ in
@@ -67,7 +67,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a mirror that never answers delays nobody, and only so many copies are under way")
+    @Test("a hanging mirror delays no client, and in-flight copies are limited")
     func hangs() async throws {
         let shadow = try Backend { $0.waitForEnd() }
         try await serveMirror(to: shadow) { node, _ in
@@ -78,7 +78,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a mirror that is gone, breaks off or is late changes nothing, and its places become free again")
+    @Test("a failing or slow mirror does not affect clients, and its slots are released")
     func fails() async throws {
         let breaking = try Backend { connection in
             _ = try connection.request()
@@ -89,7 +89,7 @@ struct MirrorTests {
             connection.waitForEnd()
         }
         let gone = try Backend.refusing()
-        // The last is for more than there are places.
+        // The last case sends more requests than there are slots.
         for (shadow, count) in [(breaking, 5), (silent, 5), (gone, 150)] {
             try await serveMirror(to: shadow, pool: ", timeouts: {response: 50ms}") { node, _ in
                 let client = try node.client()
@@ -103,7 +103,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a body over the limit is not copied, however it is framed, and arrives whole where it belongs")
+    @Test("an oversized body is not mirrored in any framing, and reaches the main pool intact")
     func tooLong() async throws {
         let main = try Backend { connection in
             while let request = try connection.request() { try connection.send(Answer.ok("\(request.body.count)")) }
@@ -121,7 +121,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a share of the requests is copied")
+    @Test("a percentage of requests is mirrored")
     func share() async throws {
         let shadow = try Backend.answering()
         try await serveMirror("{pool: shadow, percent: 20}", to: shadow) { node, _ in
@@ -133,7 +133,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a kept connection that went stale costs no copy")
+    @Test("a stale pooled connection loses no mirrored request")
     func stale() async throws {
         let shadow = try Backend { connection in
             _ = try connection.request()
@@ -150,7 +150,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("an answer that comes a byte at a time is understood")
+    @Test("a response that arrives byte by byte is parsed")
     func bytewise() async throws {
         let shadow = try Backend { connection in
             while try connection.request() != nil {
@@ -168,7 +168,7 @@ struct MirrorTests {
         }
     }
 
-    @Test("a copy that is not idempotent is sent once, and a late one is a failure even on a kept connection")
+    @Test("a non-idempotent copy is sent once, and a timeout is a failure even on a pooled connection")
     func once() async throws {
         let shadow = try Backend { connection in
             _ = try connection.request()

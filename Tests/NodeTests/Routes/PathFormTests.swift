@@ -2,12 +2,12 @@ import Testing
 
 @testable import Harness
 
-@Suite("Ways to write a path")
+@Suite("Path normalization")
 struct PathFormTests {
     private static let denied = "{match: {path_prefix: /admin}, respond: {status: 403}}"
 
     @Test(
-        "a rule for a path holds however a client writes it",
+        "a path rule matches every spelling of the path",
         arguments: [
             "/admin", "/%61dmin", "//admin/x", "/admin%2fx", "/%2fadmin?y", "http://a//admin", "/admin;x/y",
             "/admin\\x", "/x/../admin", "/x/%2e%2E/admin", "/./admin", "/../admin/x", "/x/..//admin",
@@ -24,7 +24,7 @@ struct PathFormTests {
     }
 
     @Test(
-        "what backends may take for another path is refused where routes go by paths",
+        "ambiguous paths are rejected if routes match on paths",
         arguments: ["/x%2f..%2fadmin", "/x/..;a/admin", "/x/..\\admin", "/x/../%2fadmin"]
     )
     func hiddenDotSegments(path: String) async throws {
@@ -38,7 +38,7 @@ struct PathFormTests {
         #expect(backend.requests.isEmpty)
     }
 
-    @Test("dot segments that every reader knows are resolved, for routes and for the backend")
+    @Test("unambiguous dot segments are resolved for both routing and the backend")
     func dotSegments() async throws {
         let flat = try Backend.answering()
         let other = try Backend.answering()
@@ -55,7 +55,7 @@ struct PathFormTests {
         #expect(other.record.now.targets == ["/x/", "/"])
     }
 
-    @Test("where no route goes by paths they pass as they came")
+    @Test("paths are forwarded unchanged if no route matches on paths")
     func withoutPaths() async throws {
         let backend = try Backend.answering()
         let targets = ["/debian/./Packages", "/x/../a", "//a/..;b", "/x%2f..%2fa"]
@@ -68,7 +68,7 @@ struct PathFormTests {
         #expect(backend.record.now.targets == targets)
     }
 
-    @Test("a rewrite cannot be left by going up")
+    @Test("dot segments cannot escape a rewritten prefix")
     func rewritten() async throws {
         let backend = try Backend.answering()
         try await serve(
@@ -82,7 +82,7 @@ struct PathFormTests {
         #expect(backend.record.now.targets == ["/public/admin", "/public/x"])
     }
 
-    @Test("an expression for a path sees what ends a line as any other byte")
+    @Test("a path regex treats a line break like any other byte")
     func lineEnd() async throws {
         let backend = try Backend.answering()
         let routes = ["{match: {path_regex: \"/admin/.*\"}, respond: {status: 403}}", "{pool: main}"]
@@ -91,7 +91,7 @@ struct PathFormTests {
         }
     }
 
-    @Test("slashes at the beginning stay", arguments: ["//", "///", "/\\"])
+    @Test("leading slashes are preserved", arguments: ["//", "///", "/\\"])
     func doubleSlash(beginning: String) async throws {
         let backend = try Backend.answering()
         try await serve(routes: [Self.denied, "{pool: main}"], pools: ["main": backend]) {
@@ -104,7 +104,7 @@ struct PathFormTests {
     }
 
     @Test(
-        "a backend that takes what follows two slashes for a host sees no path that a rule is for",
+        "a backend that parses // as an authority cannot be led to a protected path",
         arguments: ["//", "///", "/\\"]
     )
     func host(beginning: String) async throws {

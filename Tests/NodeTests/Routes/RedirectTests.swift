@@ -2,7 +2,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Redirects and fixed answers over the wire")
+@Suite("Redirects and fixed responses over the wire")
 struct RedirectTests {
     private func location(_ redirect: String, _ request: String, match: String = "{}") async throws -> (Int, String?) {
         let backend = try Backend.answering()
@@ -19,7 +19,7 @@ struct RedirectTests {
     }
 
     @Test(
-        "to HTTPS in one line, with path and query; the port was another scheme's",
+        "an HTTPS redirect keeps the path and query, and drops the port",
         arguments: ["a.example", "a.example:8080", "A.example:80", "[::1]:8080"]
     )
     func toHTTPS(host: String) async throws {
@@ -30,7 +30,7 @@ struct RedirectTests {
     }
 
     @Test(
-        "each part that is given is replaced, the others stay",
+        "only the configured URL components are replaced",
         arguments: [
             ("{host: b.example}", "http://b.example/v1/x?q"), ("{port: 8443}", "http://a.example:8443/v1/x?q"),
             ("{scheme: https, port: 443}", "https://a.example/v1/x?q"),
@@ -52,7 +52,7 @@ struct RedirectTests {
         #expect(seen == status)
     }
 
-    @Test("a path that begins with // does not lead to another host, whatever the request says of its own")
+    @Test("a path starting with // cannot redirect to another host, whatever Host the request has")
     func noOtherHost() async throws {
         let absolute = try await location("{path_prefix: /}", get("/old//evil.example"), match: "{path_prefix: /old}")
         #expect(absolute.1 == "http://a.example/evil.example")
@@ -75,7 +75,7 @@ struct RedirectTests {
         #expect(try await location("{scheme: https}", "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").1 == "https://a/")
     }
 
-    @Test("a fixed answer has its status, fields and body; HEAD gets all but the body, and the connection goes on")
+    @Test("a fixed response has its status, headers and body, omits the body for HEAD, and keeps the connection")
     func fixedAnswer() async throws {
         let routes = [
             "{match: {path: /robots.txt}, respond: {body: \"User-agent: *\\n\", headers: {x-a: [\"1\", \"2\"]}}}",
@@ -102,7 +102,7 @@ struct RedirectTests {
         }
     }
 
-    @Test("a body that is there is skipped, and the connection goes on; one that is not ends it")
+    @Test("a received request body is discarded, and a pending one closes the connection")
     func bodies() async throws {
         let routes = ["{match: {path: /moved}, redirect: {scheme: https}}", "{pool: main}"]
         try await serve(routes: routes, pools: ["main": try .answering()]) { node in
@@ -118,7 +118,7 @@ struct RedirectTests {
         }
     }
 
-    @Test("answers of routes are counted by status, and HTTP/1.0 keeps its connection if it asks")
+    @Test("route responses are counted by status, and HTTP/1.0 keep-alive works")
     func counts() async throws {
         let yaml = """
             listeners:

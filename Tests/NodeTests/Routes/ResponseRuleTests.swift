@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Rules for answers")
+@Suite("Response rules")
 struct ResponseRuleTests {
-    @Test("each changes the answers that it matches, backends' and the node's own")
+    @Test("each rule modifies matching backend and local responses")
     func rules() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {

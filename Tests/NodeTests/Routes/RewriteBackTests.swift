@@ -4,14 +4,14 @@ import Testing
 
 @Suite("Redirects and cookies after a rewrite, over the wire")
 struct RewriteBackTests {
-    /// What a client of one route gets of a backend's fields.
+    /// Returns the client's response when the backend sends the given headers.
     private func answer(_ keys: String, _ fields: String) async throws -> Message {
         let backend = try Backend.answering(Answer.status("302 Found", "", fields))
         let route = "{match: {path_prefix: /shop}, \(keys), pool: main}"
         return try await serve(routes: [route], pools: ["main": backend]) { try $0.get("/shop/x") }
     }
 
-    @Test("a backend that writes its own port leads clients to the listener's, unless told")
+    @Test("a backend's port in Location is rewritten to the listener's by default")
     func port() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -29,7 +29,7 @@ struct RewriteBackTests {
         }
     }
 
-    @Test("the host that only the backend saw never reaches a client, unless told")
+    @Test("a rewritten internal host is hidden from clients by default")
     func hosts() async throws {
         let rewrite = "rewrite: {path_prefix: /, host: app.internal}"
         let fields = "Location: http://app.internal/login\r\nSet-Cookie: a=b; Domain=app.internal; Path=/"
@@ -41,7 +41,7 @@ struct RewriteBackTests {
         #expect(none["location"] == "http://app.internal/login")
     }
 
-    @Test("paths stay as backends write them, unless told; what the route sets is the operator's word")
+    @Test("paths are rewritten back only if enabled, and headers set by the route win")
     func paths() async throws {
         let rewrite = "rewrite: {path_prefix: /}"
         #expect(try await answer(rewrite, "Location: /login")["location"] == "/login")
@@ -50,7 +50,7 @@ struct RewriteBackTests {
         #expect(try await answer(set, "Location: /login")["location"] == "/fixed")
     }
 
-    @Test("a host made of the request is known, too, and texts that are named need no rewrite")
+    @Test("templated hosts are rewritten back, and explicit mappings need no rewrite")
     func others() async throws {
         let made = "rewrite: {host: \"${header:host}.internal\"}"
         #expect(try await answer(made, "Location: http://a.example.internal/x")["location"] == "/x")

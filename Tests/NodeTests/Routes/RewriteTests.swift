@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Rewrites and header changes over the wire")
 struct RewriteTests {
-    /// Sends requests through one route and gives what the backend saw.
+    /// Sends requests through one route and returns what the backend received.
     private func seen(_ route: String, _ requests: [String]) async throws -> [Message] {
         let backend = try Backend.answering()
         return try await serve(routes: [route, "{pool: main}"], pools: ["main": backend]) { node in
@@ -15,7 +15,7 @@ struct RewriteTests {
     }
 
     @Test(
-        "a prefix gives way to another, and nothing else of the target changes",
+        "a prefix is replaced, and the rest of the target is unchanged",
         arguments: [
             ("/v1", "/api", "/api/x?q=/v1", "/v1/x?q=/v1"), ("/v1", "/api", "/api", "/v1"), ("/", "/api", "/api", "/"),
             ("/", "/api", "/api/", "/"), ("/", "/api", "/api/x", "/x"), ("/", "/api", "/api?q", "/?q"),
@@ -35,7 +35,7 @@ struct RewriteTests {
         #expect(requests.first?.values("x") == ["y"])
     }
 
-    @Test("a whole path gives way, the query stays, and OPTIONS * is left alone")
+    @Test("a full path rewrite keeps the query and ignores OPTIONS *")
     func wholePath() async throws {
         let route = "{match: {}, rewrite: {path: /index.html}, pool: main}"
         let backend = try Backend.answering()
@@ -46,7 +46,7 @@ struct RewriteTests {
         }
     }
 
-    @Test("the host is replaced once, whatever form the target has, and the client's is told in X-Forwarded-Host")
+    @Test("the host is replaced once for any target form, and the original is in X-Forwarded-Host")
     func host() async throws {
         let route = "{match: {path_prefix: /}, rewrite: {host: \"app.internal:8080\"}, pool: main}"
         let heads = [
@@ -62,7 +62,7 @@ struct RewriteTests {
         #expect(none.first?.values("host") == ["app.internal:8080"])
     }
 
-    @Test("request fields are removed, set and added; a client cannot take away what the route sets")
+    @Test("request headers are removed, set and added, and a client cannot strip those that are set")
     func requestHeaders() async throws {
         let route = """
             {match: {path_prefix: /}, request_headers: {set: {X-Env: prod, x-forwarded-proto: https}, add: {X-Tag: \
@@ -95,7 +95,7 @@ struct RewriteTests {
         #expect(requests.allSatisfy { $0.target == "/b" && $0.isChunked == isChunked })
     }
 
-    @Test("response fields change on the backend's answer and on the node's own, but not on interim ones")
+    @Test("response headers change on backend and local responses, but not on interim ones")
     func responseHeaders() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil {
@@ -130,7 +130,7 @@ struct RewriteTests {
         }
     }
 
-    @Test("the next request of the connection knows nothing of the route before")
+    @Test("a route's changes do not leak into the connection's next request")
     func noLeftovers() async throws {
         let routes = [
             "{match: {path: /a}, request_headers: {set: {x: a}}, response_headers: {set: {y: b}}, pool: main}",

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Timeouts and limits of routes over the wire")
 struct RouteLimitTests {
-    @Test("the response timeout of the route goes before the pool's")
+    @Test("a route's response timeout overrides the pool's")
     func responseTimeout() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -19,7 +19,7 @@ struct RouteLimitTests {
         }
     }
 
-    @Test("the idle timeout of the route ends an answer that has stopped coming")
+    @Test("a route's idle timeout aborts a stalled response")
     func idleTimeout() async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil {
@@ -36,7 +36,7 @@ struct RouteLimitTests {
         }
     }
 
-    @Test("the body timeout of the route goes before the listener's")
+    @Test("a route's body timeout overrides the listener's")
     func bodyTimeout() async throws {
         let routes = ["{timeouts: {body: 50ms}, pool: main}"]
         let backend = try Backend.answering()
@@ -46,7 +46,7 @@ struct RouteLimitTests {
         }
     }
 
-    @Test("the body limit of the route is in the place of the listener's, above or below it", arguments: [true, false])
+    @Test("a route's body limit overrides the listener's, whether higher or lower", arguments: [true, false])
     func bodySize(isChunked: Bool) async throws {
         let routes = [
             "{match: {path: /small}, limits: {body_size: 2B}, pool: main}",

@@ -12,7 +12,7 @@ struct SplitTests {
         }
     }
 
-    @Test("who began without the key stays where that was when it has one, as far as the weights allow")
+    @Test("a client that starts without the split key keeps its pool once it has one, if the weights allow")
     func session() async throws {
         let key = "split_key: {cookie: session}"
         func split(_ a: Int, _ b: Int) -> String {
@@ -39,7 +39,7 @@ struct SplitTests {
                     #expect(next.text == first.text && next["set-cookie"] == nil)
                 }
                 stayed.insert(first.text)
-                // Nobody moves against the weights.
+                // No client moves in the opposite direction to a weight change.
                 if first.text == "a" { #expect(try client.get("/less", "Cookie: \(cookie)").text == "a") }
                 if first.text == "b" { #expect(try client.get("/more", "Cookie: \(cookie)").text == "b") }
             }
@@ -61,13 +61,13 @@ struct SplitTests {
         #expect((43...157).contains(went.count { $0 == "b" }))
     }
 
-    @Test("a weight of 0 takes nothing, and the others take all")
+    @Test("a pool with weight 0 gets no requests")
     func zero() async throws {
         let route = "{pools: [{pool: a, weight: 0}, {pool: b, weight: 3}]}"
         #expect(Set(try await texts(route, Array(repeating: Request.get(), count: 200))) == ["b"])
     }
 
-    @Test("the node answers a share that has a status")
+    @Test("a split entry with a status gets a local response")
     func status() async throws {
         let route = "{pools: [{pool: a}, {status: 500}]}"
         let went = try await texts(route, Array(repeating: Request.get(), count: 100))

@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Values of requests in a route's texts")
+@Suite("Request variables in route templates")
 struct TemplateTests {
-    /// Answers of a node with one route, whose backend answers, and what the backend got.
+    /// Sends requests through one route, and returns the responses and what the backend received.
     private func exchange(
         _ route: String,
         _ requests: [String],
@@ -23,7 +23,7 @@ struct TemplateTests {
         "GET \(target) HTTP/1.1\r\nHost: \(host)\r\n\(fields.isEmpty ? "" : fields + "\r\n")\r\n"
     }
 
-    @Test("names stand for what the request has, in fields both ways")
+    @Test("variables expand in request and response headers")
     func fields() async throws {
         let names = [
             "client_ip", "scheme", "host", "port", "path", "query", "header:x-a", "cookie:c", "query:q", "header:none",
@@ -39,7 +39,7 @@ struct TemplateTests {
         #expect(answers[0].values("x-all") == [expected])
     }
 
-    @Test("names of the client stand for what a trusted proxy says of it")
+    @Test("client variables use the values from a trusted proxy")
     func client() async throws {
         let text = "${client_ip} ${client_port|-} ${scheme} ${port}"
         let route = "{request_headers: {set: {x-client: \"\(text)\"}}, pool: main}"
@@ -48,7 +48,7 @@ struct TemplateTests {
         #expect(requests.map { $0["x-client"] } == ["203.0.113.9 4711 https 443", "203.0.113.9 - http 81"])
     }
 
-    @Test("a request has one ID in all texts, and a trusted proxy's where it sends one")
+    @Test("a request has one ID in all templates, taken from a trusted proxy if it sends one")
     func requestID() async throws {
         let route =
             "{request_headers: {set: {x-request-id: \"${request_id}\"}}, "
@@ -61,7 +61,7 @@ struct TemplateTests {
         #expect(told.requests[0]["x-request-id"] == "abc" && told.answers[0]["x-request-id"] == "abc")
     }
 
-    @Test("a path is made of what the route's expression matched")
+    @Test("a rewrite can use the route's regex captures")
     func groups() async throws {
         let route =
             "{match: {path_regex: \"/shop/([a-z]+)(/.*)?\"}, rewrite: {path: \"/${1}${2}\", host: \"${1}.internal\"}, pool: main}"
@@ -73,7 +73,7 @@ struct TemplateTests {
     }
 
     @Test(
-        "a path keeps its escapes and parameters, wherever parts of it go",
+        "captured path parts keep their percent-encoding and parameters",
         arguments: [
             "projects/group%2Fname/issues", "a%20b", "what%3F.txt", "50%25.txt", "c%23.txt", "a+b", "%C3%BCber",
             "a%26b=c;d:e@f",
@@ -105,7 +105,7 @@ struct TemplateTests {
     }
 
     @Test(
-        "a rewrite and a redirect may have another query",
+        "a rewrite or redirect can replace the query",
         arguments: [
             ("lang=de", "/a?x=1", "/a?lang=de"), ("\"\"", "/a?x=1", "/a"), ("lang=de", "/a", "/a?lang=de"),
             ("\"page=${1}&${query}\"", "/a%26b%2Fc?x=%20", "/a%26b%2Fc?page=a%26b%2Fc&x=%20"),
@@ -128,7 +128,7 @@ struct TemplateTests {
     }
 
     @Test(
-        "a redirect leads nowhere but where the route says",
+        "variables cannot turn a redirect into an open redirect",
         arguments: [
             ("/${query:to}", "/?to=/evil.example/", "/evil.example/"), ("/${query:to}", "/?to=%2F%2Fevil", "/evil"),
             ("${query:to}", "/?to=//evil", "/evil"),
@@ -145,7 +145,7 @@ struct TemplateTests {
         #expect(answers[0].status == 301 && answers[0]["location"] == "http://a.example:81\(expected)")
     }
 
-    @Test("a field that holds a URI is as safe")
+    @Test("variables in URI headers are sanitized as in redirects")
     func location() async throws {
         let route = "{respond: {status: 302, headers: {location: \"${query:to}\"}}}"
         let targets = ["//evil", "https://evil/a", "%2F%5Cevil", "/a%0D%0ASet-Cookie:%20b=1", "/ok"]
@@ -159,7 +159,7 @@ struct TemplateTests {
     }
 
     @Test(
-        "values that make no host, or a path that leads out, are refused",
+        "values that produce an invalid host or a path traversal are rejected",
         arguments: [
             "rewrite: {host: \"${header:x-a}.internal\"}", "rewrite: {path: \"/public/${header:x-a}\"}",
         ]
@@ -169,14 +169,14 @@ struct TemplateTests {
         let bad = ["a b/", "../admin", "..%2fadmin"].map { get("/", "X-A: \($0)") }
         let (answers, requests) = try await exchange(route, bad + [get("/", "X-A: ok")])
         #expect(answers.allSatisfy { $0["x-b"] == "a.example" })
-        // Spaces and slashes may stand in a path, escaped.
+        // Spaces and slashes are allowed in a path when escaped.
         let isPath = rewrite.contains("path")
         #expect(answers.map(\.status) == [isPath ? 200 : 400, 400, isPath ? 200 : 400, 200])
         #expect(requests.last.map { isPath ? $0.target : $0["host"] ?? "" } == (isPath ? "/public/ok" : "ok.internal"))
     }
 
     @Test(
-        "a page has values as its type needs them",
+        "values in a body are escaped for its content type",
         arguments: [
             ("text/html", "<b>&lt;i&gt;&quot;&#39;&amp;</b>"),
             ("application/json; charset=utf-8", "<b>\\u003ci>\\\"'&</b>"),
@@ -190,7 +190,7 @@ struct TemplateTests {
         #expect(answers[0]["content-length"] == "\(expected.utf8.count)")
     }
 
-    @Test("a field's value cannot begin another line")
+    @Test("variables cannot inject header lines")
     func lines() async throws {
         let route =
             "{request_headers: {set: {x-q: \"${query:q}\"}}, response_headers: {set: {x-q: \"${query:q}\"}}, pool: main}"

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Stickiness by an application's cookie")
 struct AppCookieTests {
-    /// Backends that begin a session when they are asked to, and tell what cookies came.
+    /// Backends that start a session on request and echo the cookies received.
     private func backends(_ count: Int) throws -> StickyBackends {
         try StickyBackends(count) { name, request in
             let cookies = request.values("cookie").joined(separator: "|")
@@ -19,7 +19,7 @@ struct AppCookieTests {
 
     private static let sticky = "{app_cookie: {name: SID}}"
 
-    @Test("the session stays where the application began it, which sees its own cookie only")
+    @Test("a session stays on the backend that started it, which sees only its original cookie")
     func stays() async throws {
         let sticky = try backends(3)
         try await serve(yaml: sticky.yaml(Self.sticky), stopping: sticky.backends) { node in
@@ -39,7 +39,7 @@ struct AppCookieTests {
         }
     }
 
-    @Test("a request without a session goes by the pool's algorithm")
+    @Test("a request without a session uses the pool's algorithm")
     func without() async throws {
         let sticky = try backends(2)
         try await serve(yaml: sticky.yaml(Self.sticky), stopping: sticky.backends) { node in
@@ -48,7 +48,7 @@ struct AppCookieTests {
         }
     }
 
-    @Test("a session that was begun before, or whose tag is forged, goes to one place by its value")
+    @Test("an untagged or forged session is routed consistently by its value")
     func substitute() async throws {
         let sticky = try backends(4)
         try await serve(yaml: sticky.yaml(Self.sticky), stopping: sticky.backends) { node in
@@ -64,7 +64,7 @@ struct AppCookieTests {
         }
     }
 
-    @Test("when its backend is gone a session has one substitute, and comes back with it")
+    @Test("a session has one stable fallback while its backend is gone, and returns afterwards")
     func substituteOfDead() async throws {
         let sticky = try backends(4)
         try await serve(yaml: sticky.yaml(Self.sticky), stopping: sticky.backends) { node in
@@ -74,7 +74,7 @@ struct AppCookieTests {
             let number = try #require(Int(name.dropFirst()))
             let path = "/v1/pools/main/backends/\(name)"
             #expect(try await node.put(path, #"{"drain": true}"#).status == 200)
-            // Still there: the drain's deadline has not passed.
+            // The session stays, because the drain deadline has not passed.
             #expect(try node.client().get("/", cookie).text.hasPrefix(name))
             sticky.backends[number].stop()
             let places = try (0..<4).map { _ in String(try node.client().get("/", cookie).text.prefix(2)) }

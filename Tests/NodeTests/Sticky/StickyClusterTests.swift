@@ -7,7 +7,7 @@ import Testing
 struct StickyClusterTests {
     private static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
-    @Test("a cookie of one node is good on every other, by the cluster's key alone")
+    @Test("one node's cookie is valid on all others through the cluster key")
     func everyNode() async throws {
         let sticky = try StickyBackends(4)
         let pools = "pools: {main: {backends: [\(sticky.list())], passive_health: off, sticky: {cookie: {ttl: 1h}}}}"

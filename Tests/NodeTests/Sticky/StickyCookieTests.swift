@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Sticky cookies of the node's own")
+@Suite("Sticky cookies set by the node")
 struct StickyCookieTests {
     @Test("a client with the cookie stays at its backend, on whatever connection")
     func stays() async throws {
@@ -15,7 +15,7 @@ struct StickyCookieTests {
                 for _ in 0..<4 {
                     let next = try node.client().get("/", "Cookie: a=1; \(cookie); b=2")
                     #expect(next.text == first.text)
-                    // Told once.
+                    // The cookie is set only once.
                     #expect(next["set-cookie"] == nil && next["cache-control"] == nil)
                 }
             }
@@ -24,10 +24,10 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("the cookie is hidden from scripts and backends, tells no address, and is no cache's to share")
+    @Test("the cookie is hidden from scripts and backends, reveals no address, and is not shared by caches")
     func form() async throws {
         let sticky = try StickyBackends(2)
-        // Names that a signature does not happen to hold.
+        // Use names that cannot appear in a signature by chance.
         let yaml = sticky.yaml("{cookie: {name: id, ttl: 1h}}").replacing("name: b", with: "name: backend-")
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             let answer = try node.get()
@@ -42,7 +42,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("a forged, cut or foreign cookie leads nowhere and is replaced")
+    @Test("a forged, truncated or foreign cookie is ignored and replaced")
     func forged() async throws {
         let sticky = try StickyBackends(1)
         let yaml = """
@@ -72,7 +72,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("HEAD sets it, interim answers and the node's own do not")
+    @Test("the cookie is set for HEAD, but not on interim or local responses")
     func kinds() async throws {
         let backend = try Backend { connection in
             while let request = try connection.request() {
@@ -104,7 +104,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("it is Secure where a trusted proxy says that the client's connection is")
+    @Test("the cookie is Secure if a trusted proxy reports HTTPS")
     func secure() async throws {
         let sticky = try StickyBackends(1)
         let yaml = sticky.yaml("{cookie: {}}", listener: ", trusted_proxies: 127.0.0.2")
@@ -117,7 +117,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("a session moves when another backend has answered, and only then")
+    @Test("a session moves only after another backend has responded")
     func retry() async throws {
         let isBroken = Monitor(false)
         let good = try Backend.answering(Answer.ok("good"))
@@ -141,7 +141,7 @@ struct StickyCookieTests {
                 if answer.text == "other" { cookie = try #require(answer.cookie()) }
             }
             isBroken.update { $0 = true }
-            // Not to be repeated: the session stays.
+            // A POST is not retried, so the session stays.
             let post = try node.client().exchange(
                 "POST / HTTP/1.1\r\nHost: a\r\nCookie: \(cookie)\r\nContent-Length: 0\r\n\r\n"
             )
@@ -156,7 +156,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("a backend at its limit gives a request away, with its session")
+    @Test("a request and its session move if their backend is at its limit")
     func full() async throws {
         let gate = Gate()
         let sticky = try StickyBackends(2) { name, request in
@@ -217,7 +217,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("a request that waits through a reload goes to its session's backend, whatever place that has now")
+    @Test("a request queued during a reload reaches its session's backend even if the index changed")
     func reloadWhileWaiting() async throws {
         let gate = Gate()
         let sticky = try StickyBackends(2) { name, request in
@@ -256,7 +256,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("sessions survive a restart by a key that the node keeps for itself")
+    @Test("sessions survive a restart through the node's persisted key")
     func restart() async throws {
         let sticky = try StickyBackends(4)
         let directory = try PrivateDirectory()
@@ -275,7 +275,7 @@ struct StickyCookieTests {
         }
     }
 
-    @Test("keys change without a session lost: an old one is accepted and its cookie replaced")
+    @Test("key rotation loses no session: an old cookie is accepted and replaced")
     func rotation() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
@@ -297,7 +297,7 @@ struct StickyCookieTests {
             #expect(try node.client().get("/", "Cookie: \(renewed)").text == first.text)
             #expect(try node.client().get("/", "Cookie: \(first.cookie() ?? "")").cookie() != nil)
             #expect(try await node.sessions("invalid") == 1)
-            // A file that is bad changes nothing.
+            // An invalid file changes nothing.
             _ = try directory.write("keys", "no key\n")
             await node.reloadAsItIs()
             #expect(try node.client().get("/", "Cookie: \(renewed)").cookie() == nil)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Harness
 
-@Suite("Sessions at backends that take nothing new")
+@Suite("Sticky sessions on draining backends")
 struct StickyDrainTests {
     /// A cookie for `b0`.
     private func session(_ node: RunningNode) throws -> String {
@@ -13,7 +13,7 @@ struct StickyDrainTests {
         }
     }
 
-    /// The names of backends that keep their sessions, as the admin API has them.
+    /// The backends that the admin API reports as keeping their sessions.
     private func keepers(_ node: RunningNode) async throws -> [String] {
         let records = try await node.admin("/v1/pools").text.split(separator: #""keeps_sessions":"#).dropFirst()
         return records.filter { $0.hasPrefix("true") }.compactMap { record in
@@ -30,7 +30,7 @@ struct StickyDrainTests {
             let began = ContinuousClock.now
             #expect(try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#).status == 200)
             #expect(try await node.admin("/v1/pools").text.contains(#""state":"draining""#))
-            // What `apus drain --wait` waits for.
+            // This is the state that `apus drain --wait` polls.
             #expect(try await self.keepers(node) == ["b0"])
             for _ in 0..<4 {
                 let answer = try node.client().get("/", cookie)
@@ -49,12 +49,12 @@ struct StickyDrainTests {
             #expect(ContinuousClock.now - began >= .seconds(1.9))
             #expect(try await node.sessions("drained") == 1)
             #expect(try await self.keepers(node) == [])
-            // Its sessions were served over kept connections.
+            // The sessions were served over pooled connections.
             #expect(sticky.backends[0].record.now.connections == connections)
         }
     }
 
-    @Test("a deadline of nothing moves sessions at once")
+    @Test("a zero deadline moves sessions immediately")
     func atOnce() async throws {
         let sticky = try StickyBackends(2)
         try await serve(yaml: sticky.yaml("{cookie: {}, drain_deadline: 0s}"), stopping: sticky.backends) { node in
@@ -66,7 +66,7 @@ struct StickyDrainTests {
         }
     }
 
-    @Test("a reload does not begin the deadline anew, and an undrained backend takes new sessions again")
+    @Test("a reload does not restart the deadline, and an undrained backend gets new sessions")
     func undrain() async throws {
         let sticky = try StickyBackends(2)
         let yaml = sticky.yaml("{cookie: {}, drain_deadline: 1h}")

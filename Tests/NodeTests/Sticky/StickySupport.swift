@@ -2,7 +2,7 @@ import ApusConfiguration
 
 @testable import Harness
 
-/// Backends of a pool with sticky cookies, named `b0`, `b1` and so on: each answers with its name.
+/// Backends `b0`, `b1` and so on for a sticky pool, each responding with its name.
 struct StickyBackends: Sendable {
     let backends: [Backend]
 
@@ -15,7 +15,7 @@ struct StickyBackends: Sendable {
         }
     }
 
-    /// The list of a configuration, with more keys for some of them.
+    /// The YAML backend list, with extra keys by index.
     func list(_ keys: [Int: String] = [:]) -> String {
         backends.enumerated().map { number, backend in
             "{name: b\(number), address: \"\(backend.address)\"\(keys[number].map { ", " + $0 } ?? "")}"
@@ -35,7 +35,7 @@ struct StickyBackends: Sendable {
 }
 
 extension RunningNode {
-    /// The number of requests with this result, by the metric.
+    /// The value of the sticky request metric for a result.
     func sessions(_ result: String) async throws -> Int {
         try await metric("apus_sticky_requests_total{pool=\"main\",result=\"\(result)\"}")
     }

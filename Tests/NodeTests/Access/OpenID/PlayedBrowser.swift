@@ -3,9 +3,9 @@ import Testing
 
 @testable import Harness
 
-/// A browser that keeps cookies, and follows no redirect by itself.
+/// A mock browser that stores cookies and does not follow redirects.
 final class PlayedBrowser {
-    /// In the order in which they came.
+    /// The cookies in the order received.
     var cookies: [(name: String, value: String)] = []
     var host = "a.example"
     let provider: PlayedProvider
@@ -13,20 +13,21 @@ final class PlayedBrowser {
 
     init(_ provider: PlayedProvider, at node: RunningNode) { (self.provider, self.node) = (provider, node) }
 
-    /// Another one, which has the cookies that this one has now.
+    /// A new browser with a copy of the current cookies.
     var copy: PlayedBrowser {
         let other = PlayedBrowser(self.provider, at: self.node)
         other.cookies = self.cookies
         return other
     }
 
-    /// The place of the cookie that has a session.
+    /// The index of the session cookie.
     var session: Int? { self.cookies.firstIndex { !$0.name.contains("-id-tab-") && !$0.name.hasSuffix("-id-page") } }
 
-    /// The value of its field `Cookie`.
     var pairs: String { self.cookies.map { "\($0.name)=\($0.value)" }.joined(separator: "; ") }
 
-    /// Asks for a page; `mode`: `cors` for a script's request.
+    /// Requests a page.
+    ///
+    /// Pass `cors` as `mode` for a script's request.
     @discardableResult
     func open(
         _ target: String = "/",
@@ -56,7 +57,7 @@ final class PlayedBrowser {
         return answer
     }
 
-    /// Asks for a page until the answer is as wanted.
+    /// Repeats a request until the response matches.
     @discardableResult
     func open(_ target: String = "/", at node: RunningNode? = nil, until isWanted: (Message) -> Bool) async throws
         -> Message
@@ -70,7 +71,7 @@ final class PlayedBrowser {
         }
     }
 
-    /// Goes to the provider; returns the parameters that it comes back with.
+    /// Starts a login at the provider and returns the callback parameters.
     func begin(_ target: String = "/", at node: RunningNode? = nil) async throws -> [String: String] {
         // On a busy machine the provider may be too slow for the first try.
         try self.provider.authorize(try await self.open(target, at: node) { $0.status != 503 })
@@ -84,15 +85,15 @@ final class PlayedBrowser {
         return try self.open("\(path)/callback?\(query)", at: node)
     }
 
-    /// Takes all steps; returns the answer of the last.
+    /// Completes a login and returns the callback's response.
     @discardableResult
     func signIn(_ target: String = "/") async throws -> Message { try self.comeBack(try await self.begin(target)) }
 
-    /// Whether the node lets its scripts in.
+    /// Whether the node accepts this browser's script requests.
     func isSignedIn(at node: RunningNode? = nil) throws -> Bool { try self.open(mode: "cors", at: node).status == 200 }
 }
 
-/// A site whose people sign in at a ``PlayedProvider``; its backend answers with the groups that it hears of.
+/// A site protected by a ``PlayedProvider``, whose backend echoes the groups that it receives.
 struct SignInSite {
     static let key = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n"
 
@@ -108,19 +109,19 @@ struct SignInSite {
         _ = try self.directory.write("sticky.key", Self.key)
     }
 
-    /// The keys of its client.
+    /// The OIDC client's configuration keys.
     var client: String {
         "issuer: \"\(self.provider.issuer)\", client_id: site, client_secret: \"\(PlayedProvider.secret)\""
     }
 
-    /// The key `openid` with further keys.
+    /// The `openid` section with additional keys.
     func openID(_ keys: String = "") -> String {
         "openid: {\(self.client), claim_headers: {x-user: sub, x-email: email, x-groups: groups}, \(keys)}"
     }
 
     var pools: String { "pools: {main: {backends: [\"\(self.backend.address)\"]}}" }
 
-    /// `listener`: Its keys but the address.
+    /// Builds the configuration from the listener's keys other than its address.
     func yaml(_ listener: String) -> String {
         """
 
@@ -139,14 +140,14 @@ struct SignInSite {
         self.directory.remove()
     }
 
-    /// Ends the node; returns its access log.
+    /// Stops the node and returns its access log.
     func log(of node: RunningNode) async throws -> String {
         await node.beginEnd()
         try node.untilEnded()
         return try self.directory.text(of: "log")
     }
 
-    /// Runs a node whose listener has `openid` with further keys, and routes before its last one.
+    /// Runs a node with OIDC, additional `openid` keys and routes before the default one.
     static func run(
         _ keys: String = "",
         routes: (Self) throws -> String = { _ in "" },

@@ -5,11 +5,13 @@ import Testing
 
 @testable import Harness
 
-/// A provider of OpenID Connect that does what a test tells it, also what none should do.
+/// A scriptable OpenID Connect provider that can also misbehave.
 ///
-/// It takes each code and each refresh token once.
+/// Authorization codes and refresh tokens are single-use.
 final class PlayedProvider: Sendable {
-    /// Members of an object with their values in JSON, which replace the usual ones; an empty value removes one.
+    /// JSON members that override the defaults.
+    ///
+    /// An empty value removes the member.
     typealias Changes = [String: String]
 
     struct State: Sendable {
@@ -18,20 +20,22 @@ final class PlayedProvider: Sendable {
         var claims: Changes = [:]
         var tokenAnswer: Changes = [:]
         var userInfo: Changes = [:]
-        /// The key that signs and those that it shows, by their places in ``PlayedProvider/keys``.
+        /// The signing key and the published keys, as indices into ``PlayedProvider/keys``.
         var signer = 0
         var shownKeys = [0]
-        /// Seconds that the tokens for a code are good; those of a refresh are good for an hour.
+        /// The lifetime in seconds of tokens issued for a code.
+        ///
+        /// Refreshed tokens last an hour.
         var lifetime = 3_600
         var checksVerifier = true
-        /// The status by which it refuses a secret in the body; nil where it takes that.
+        /// The status that rejects a client secret in the body, or nil to accept it.
         var refusalOfBody: Int?
-        /// By path, a status in the place of the answer, and a gate that the answer waits for.
+        /// Per path, an error status to return and a gate that delays the response.
         var failures: [String: Int] = [:]
         var gates: [String: Gate] = [:]
-        /// The parameters of each sign-in, by its code or its refresh token.
+        /// The parameters of each login, by authorization code or refresh token.
         var grants: [String: [String: String]] = [:]
-        /// All codes and tokens that it has given out.
+        /// All codes and tokens issued.
         var secrets: [String] = []
     }
 
@@ -59,7 +63,7 @@ final class PlayedProvider: Sendable {
 
     func change(_ body: (inout State) -> Void) { self.state.update(body) }
 
-    /// The forms that it has got at a path.
+    /// The forms received at a path.
     func forms(at path: String) -> [[String: String]] {
         self.requests.filter { $0.target == path }.map { Self.pairs($0.text) }
     }
@@ -76,7 +80,7 @@ final class PlayedProvider: Sendable {
         return pairs
     }
 
-    /// Signs in whom an answer has sent here; returns the parameters that the browser brings back.
+    /// Authorizes a login redirect and returns the callback parameters.
     func authorize(_ redirect: Message) throws -> [String: String] {
         try #require(redirect["location"]?.hasPrefix(self.issuer + "/authorize?") == true, "\(redirect.startLine)")
         let asked = Self.pairs(redirect["location"])
@@ -92,7 +96,7 @@ final class PlayedProvider: Sendable {
         return text
     }
 
-    // MARK: Answers
+    // MARK: Responses
 
     private static func json(_ usual: Changes, _ changes: Changes) -> String {
         let members = usual.merging(changes) { $1 }.filter { !$1.isEmpty }
@@ -149,7 +153,7 @@ final class PlayedProvider: Sendable {
         return Answer.ok(Self.json(tokens, state.tokenAnswer))
     }
 
-    /// A signed token of ann, who is in the group ops.
+    /// A signed token for the user ann in the group ops.
     func token(nonce: String? = nil) -> String {
         let (state, now) = (self.state.now, Int(WallClock.seconds))
         let claims = [

@@ -6,10 +6,10 @@ import Testing
 @testable import ApusConfiguration
 @testable import Harness
 
-/// What RFC 9700, OpenID Connect Core 1.0 and Discovery 1.0 tell a client to refuse; the numbers are their sections.
-@Suite("What a sign-in refuses")
+/// The cases that RFC 9700, OpenID Connect Core 1.0 and Discovery 1.0 require a client to reject, with their sections.
+@Suite("OIDC rejects")
 struct SignInRefusalTests {
-    /// What a provider does wrong, and what the log then says.
+    /// A provider's misbehavior and the expected log message.
     struct Fault: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let cause: String
@@ -53,7 +53,7 @@ struct SignInRefusalTests {
         Fault("userinfo of nobody", "told of another person") { $0.userInfo["sub"] = "" },
     ]
 
-    @Test("an ID token or userinfo with a fault (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
+    @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
     func token(_ fault: Fault) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change(fault.make)
@@ -75,7 +75,7 @@ struct SignInRefusalTests {
         Fault("PKCE without a hash", "no PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
     ]
 
-    @Test("a description with a fault (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
+    @Test("invalid provider metadata (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
     func description(_ fault: Fault) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change(fault.make)
@@ -87,7 +87,7 @@ struct SignInRefusalTests {
     }
 
     @Test(
-        "a URL without TLS of an issuer that has it (RFC 9700 2.6)",
+        "an http endpoint of an https issuer (RFC 9700 2.6)",
         arguments: ["authorization_endpoint", "token_endpoint", "jwks_uri"]
     )
     func plainURL(name: String) throws {
@@ -101,7 +101,7 @@ struct SignInRefusalTests {
         #expect(throws: SignInFault.self) { try ProviderFacts(document: Array(bad.utf8), for: client) }
     }
 
-    @Test("a state that is missing, changed, of another browser or of another host (RFC 9700 4.7)")
+    @Test("a state that is missing, modified, or from another browser or host (RFC 9700 4.7)")
     func state() async throws {
         try await SignInSite.run { site, browser in
             let (fresh, begun) = (browser.copy, browser.copy)
@@ -136,7 +136,7 @@ struct SignInRefusalTests {
         }
     }
 
-    @Test("a code of another sign-in: by PKCE, and without that by the nonce (RFC 9700 4.5)", arguments: [true, false])
+    @Test("an injected code, through PKCE or else the nonce (RFC 9700 4.5)", arguments: [true, false])
     func injectedCode(checksVerifier: Bool) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change { $0.checksVerifier = checksVerifier }
@@ -148,7 +148,7 @@ struct SignInRefusalTests {
         }
     }
 
-    @Test("a code and a state that were used (RFC 9700 4.2.4)")
+    @Test("a replayed code and state (RFC 9700 4.2.4)")
     func usedCode() async throws {
         try await SignInSite.run { site, browser in
             let back = try await browser.begin("/page")
@@ -159,7 +159,7 @@ struct SignInRefusalTests {
         }
     }
 
-    @Test("an answer that names another issuer, or none though it should (RFC 9700 4.4.2.1)", arguments: [true, false])
+    @Test("a callback with a wrong or unexpectedly missing issuer (RFC 9700 4.4.2.1)", arguments: [true, false])
     func sender(isPromised: Bool) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change { $0.facts["authorization_response_iss_parameter_supported"] = "\(isPromised)" }
@@ -171,7 +171,7 @@ struct SignInRefusalTests {
         }
     }
 
-    @Test("an answer at the callback of another provider (RFC 9700 4.4.2.2)")
+    @Test("a response sent to another provider's callback (RFC 9700 4.4.2.2)")
     func mixUp() async throws {
         let other = try PlayedProvider()
         defer { other.stop() }
@@ -181,12 +181,12 @@ struct SignInRefusalTests {
             let back = try await browser.begin()
             #expect(try browser.comeBack(back, path: "/other").status == 400)
             #expect(other.forms(at: "/token").isEmpty && site.provider.forms(at: "/token").isEmpty)
-            // Nor does a session of the one count at the other.
+            // A session with one provider is not valid for the other.
             #expect(try browser.comeBack(back).status == 303 && browser.open("/b", mode: "cors").status == 401)
         }
     }
 
-    @Test("an error, and tokens in the place of a code (Core 3.1.2.6, RFC 9700 2.1.2)")
+    @Test("an error or tokens instead of a code (Core 3.1.2.6, RFC 9700 2.1.2)")
     func noCode() async throws {
         try await SignInSite.run { site, browser in
             var back = try await browser.begin()
@@ -202,7 +202,7 @@ struct SignInRefusalTests {
         }
     }
 
-    @Test("a way back to another site (RFC 9700 4.11)")
+    @Test("an open redirect (RFC 9700 4.11)")
     func openRedirect() async throws {
         try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, first in
             site.provider.change { $0.facts["end_session_endpoint"] = "" }
@@ -234,7 +234,7 @@ struct SignInRefusalTests {
         Fault("a token that was revoked", "") { $0.grants = [:] },
     ]
 
-    @Test("a refresh with a fault, which ends the session (Core 12.2)", arguments: faultsOfRefreshes)
+    @Test("an invalid refresh response, which ends the session (Core 12.2)", arguments: faultsOfRefreshes)
     func refresh(_ fault: Fault) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change { $0.lifetime = 2 }

@@ -2,12 +2,14 @@ import Testing
 
 @testable import Harness
 
-@Suite("Sessions of people who have signed in")
+@Suite("OIDC sessions")
 struct SignInSessionTests {
     private static let facts = "/.well-known/openid-configuration"
     private static let manyGroups = "[\((0..<2_000).map { "\"group-of-people-\($0)\", " }.joined())\"ops\"]"
 
-    /// Runs three nodes; the browser goes to the first unless it is told another.
+    /// Runs three nodes.
+    ///
+    /// The browser uses the first by default.
     private func withThree(
         _ keys: String = "",
         _ body: (SignInSite, PlayedBrowser, [RunningNode], _ start: (String) async throws -> RunningNode) async throws
@@ -26,7 +28,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("each step may come to another node, and a sign-out counts on all, also on one that joins later")
+    @Test("each login step may reach a different node, and logout applies to all, including later ones")
     func cluster() async throws {
         try await self.withThree { site, browser, nodes, start in
             #expect(try browser.comeBack(try await browser.begin(), at: nodes[1]).status == 303)
@@ -38,7 +40,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("one node refreshes a session for all, and old cookies go on")
+    @Test("one node refreshes a session for all, and old cookies stay valid")
     func refreshOnce() async throws {
         try await self.withThree { site, browser, nodes, _ in
             let gate = Gate()
@@ -46,7 +48,7 @@ struct SignInSessionTests {
             try await browser.signIn()
             site.provider.change { ($0.claims["groups"], $0.gates["/token"]) = (#"["dev"]"#, gate) }
             try await browser.open { _ in site.provider.refreshes > 0 }
-            // All nodes find the session due while the provider has not answered.
+            // All nodes see the refresh as due while the provider's response is pending.
             let clients = try nodes.map { try $0.client() }
             for client in clients { try client.send(Request.get("/", "Cookie: \(browser.pairs)")) }
             #expect(try clients.map { try $0.response().status } == [200, 200, 200])
@@ -61,7 +63,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("the cluster keeps what is too large for a cookie, and a field has what fits")
+    @Test("a session too large for a cookie is stored in the cluster, and headers carry what fits")
     func longLists() async throws {
         try await self.withThree("allow: {groups: ops}") { site, browser, nodes, _ in
             site.provider.change { $0.claims["groups"] = Self.manyGroups }
@@ -74,7 +76,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("a node that has lost a large session asks again, and one that is too large is refused")
+    @Test("a lost large session requires a new login, and an oversized one is rejected")
     func lostSession() async throws {
         try await SignInSite.run { site, browser in
             site.provider.change { $0.claims["groups"] = Self.manyGroups }
@@ -92,22 +94,22 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("a request after a long rest waits for the refresh")
+    @Test("a request after a long idle period waits for the refresh")
     func lateRequest() async throws {
         try await SignInSite.run("allow: {groups: ops}") { site, browser in
             site.provider.change { $0.lifetime = 2 }
             try await browser.signIn()
             site.provider.change { $0.claims["groups"] = #"["dev"]"# }
-            // Nothing but the time tells that tokens have run out.
+            // Token expiry can only be triggered by waiting.
             try await Task.sleep(for: .seconds(2))
             let begin = ContinuousClock.now
             let status = try browser.open().status
-            // It goes on with what it has where the refresh takes three seconds.
+            // The node continues with the old claims if the refresh takes three seconds.
             #expect(status == 403 || .now - begin >= .seconds(3))
         }
     }
 
-    @Test("a session ends at its time, whatever the browser keeps")
+    @Test("a session expires even if the browser keeps the cookie")
     func end() async throws {
         try await SignInSite.run("session: 1s") { site, browser in
             try await browser.signIn()
@@ -116,7 +118,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("a sign-out revokes the token and leads to the provider, unless another site asks for it")
+    @Test("logout revokes the token and redirects to the provider, unless it is cross-site")
     func signOut() async throws {
         try await SignInSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
             try await browser.signIn()
@@ -133,7 +135,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("sessions outlive a reload and a new key, and end with their own key")
+    @Test("sessions survive a reload and a new key, and end when their key is removed")
     func keys() async throws {
         try await SignInSite.run { site, browser in
             try await browser.signIn()
@@ -147,7 +149,7 @@ struct SignInSessionTests {
     }
 
     @Test(
-        "while the provider is away or slow, who is signed in goes on and others get a page",
+        "during a provider outage, sessions continue and new users get an error page",
         arguments: ["gone", "500", "slow"]
     )
     func away(trouble: String) async throws {
@@ -171,7 +173,7 @@ struct SignInSessionTests {
         }
     }
 
-    @Test("a provider's new key is fetched, and ends no session while it is not shown", arguments: [true, false])
+    @Test("a rotated provider key is fetched, and an unpublished one ends no session", arguments: [true, false])
     func newKey(isShown: Bool) async throws {
         try await SignInSite.run { site, browser in
             let other = browser.copy

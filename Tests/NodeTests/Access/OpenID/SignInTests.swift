@@ -2,9 +2,9 @@ import Testing
 
 @testable import Harness
 
-@Suite("Signing in")
+@Suite("OIDC login")
 struct SignInTests {
-    @Test("a person signs in by a code with PKCE, and comes back to the wanted page")
+    @Test("a user logs in with the authorization code flow and PKCE, and returns to the requested page")
     func steps() async throws {
         try await SignInSite.run { site, browser in
             let first = try await browser.open("/report?a=1&b=%26") { $0.status != 503 }
@@ -31,7 +31,7 @@ struct SignInTests {
         }
     }
 
-    @Test("programs and scripts get 401, and people the sign-in")
+    @Test("API clients and scripts get 401, and browsers are redirected to log in")
     func programs() async throws {
         try await SignInSite.run { site, browser in
             _ = try await browser.begin()
@@ -44,7 +44,7 @@ struct SignInTests {
         }
     }
 
-    @Test("tokens get in beside people, by the same rules")
+    @Test("JWTs are accepted alongside sessions, under the same rules")
     func tokens() async throws {
         let site = try SignInSite()
         defer { site.end() }
@@ -57,7 +57,7 @@ struct SignInTests {
             #expect(try client.get("/", bearer, "X-Groups: root").text == "ops")
             #expect(try client.get("/", bearer + "A").status == 401 && client.get("/people", bearer).status == 401)
             try await browser.signIn()
-            // An application's own token passes beside the cookie.
+            // An application's bearer token is accepted alongside the cookie.
             #expect(try browser.open("/people", "Authorization: Bearer own").status == 200)
             #expect(site.backend.requests.last?["authorization"] == "Bearer own")
             site.provider.change { $0.claims["groups"] = #"["guests"]"# }
@@ -65,7 +65,7 @@ struct SignInTests {
         }
     }
 
-    @Test("each tab comes back to its own page, also of a hundred that began at one moment")
+    @Test("each of a hundred concurrent tabs returns to its original page")
     func tabs() async throws {
         try await SignInSite.run { site, browser in
             var backs: [[String: String]] = []
@@ -82,7 +82,7 @@ struct SignInTests {
         }
     }
 
-    @Test("who was turned away with a POST comes back to the form, and no backend gets its content")
+    @Test("an unauthenticated POST returns to the form after login, and its body reaches no backend")
     func post() async throws {
         try await SignInSite.run { site, browser in
             _ = try await browser.begin()
@@ -95,7 +95,7 @@ struct SignInTests {
         }
     }
 
-    @Test("a long URL stays out of the provider's, and a longer one loses its query", arguments: [2_500, 3_000])
+    @Test("a long URL is not sent to the provider, and a longer one loses its query", arguments: [2_500, 3_000])
     func longURL(size: Int) async throws {
         try await SignInSite.run { _, browser in
             let target = "/search?q=" + String(repeating: "x", count: size)
@@ -144,7 +144,7 @@ struct SignInTests {
         ("{claims: {realm.roles: admin}}", ["realm": #"{"roles": ["user"]}"#], false),
     ]
 
-    @Test("allow says who may enter", arguments: people)
+    @Test("allow restricts access by claims", arguments: people)
     func allow(rule: String, claims: PlayedProvider.Changes, isAllowed: Bool) async throws {
         try await SignInSite.run("allow: \(rule)") { site, browser in
             site.provider.change { $0.claims = claims }
@@ -155,13 +155,13 @@ struct SignInTests {
         }
     }
 
-    @Test("a route has its own rules with the listener's sessions, unless its sessions are shorter")
+    @Test("a route applies its rules to the listener's sessions, unless its sessions are shorter")
     func routes() async throws {
         try await SignInSite.run { site in
             "{match: {path: /admin}, openid: {allow: {groups: admins}}, pool: main}, "
                 + "{match: {path: /short}, openid: {\(site.client), session: 1m}, pool: main}"
         } _: { site, browser in
-            // Some providers tell groups only when they are asked.
+            // Some providers return groups only from the userinfo endpoint.
             site.provider.change { ($0.claims["groups"], $0.userInfo["groups"]) = ("", #"["dev"]"#) }
             try await browser.signIn()
             #expect(try browser.open().text == "dev" && browser.open("/admin").status == 403)
@@ -171,7 +171,7 @@ struct SignInTests {
         }
     }
 
-    @Test("a cookie counts only as it was given, and only at its host")
+    @Test("a cookie is valid only unmodified and on its host")
     func cookies() async throws {
         try await SignInSite.run { _, browser in
             try await browser.signIn()
@@ -192,7 +192,7 @@ struct SignInTests {
         }
     }
 
-    @Test("no backend and no log gets a secret, a code, a token or a cookie of the sign-in")
+    @Test("OIDC secrets, codes, tokens and cookies reach neither backends nor logs")
     func secrets() async throws {
         try await SignInSite.run(routes: { _ in "{match: {path: /open}, openid: off, pool: main}" }) { site, browser in
             site.provider.change { $0.lifetime = 2 }
@@ -221,7 +221,7 @@ struct SignInTests {
         }
     }
 
-    @Test("the secret goes in Authorization where the provider refuses it in the body", arguments: [400, 401])
+    @Test("the client secret moves to Authorization if the provider rejects it in the body", arguments: [400, 401])
     func secretInField(status: Int) async throws {
         try await SignInSite.run { site, browser in
             site.provider.change { $0.refusalOfBody = status }
