@@ -1,8 +1,8 @@
-/// The page that shows a cluster in a browser, as part of the program: nothing is installed beside it.
+/// A dashboard file embedded in the executable, so that nothing else needs to be installed.
 ///
-/// It is plain HTML, CSS and JavaScript, in `Files`.
+/// The dashboard is plain HTML, CSS and JavaScript in `Files`.
 package struct EmbeddedFile: Sendable {
-    /// The file's name; that of the page itself is empty.
+    /// The file name, which is empty for the index page.
     package var name: String
     package var bytes: [UInt8]
 

@@ -110,7 +110,7 @@ export function chart(label, values, format, pick) {
     const own = points.map((point) => point[values[0]]).filter((value) => value !== null && value !== undefined);
     frame.setAttribute("aria-label", own.length
       ? `${label}: now ${format(own.at(-1))}; between ${format(Math.min(...own))} and ${format(Math.max(...own))} in the last ${history.length}`
-      : `${label}: nothing yet`);
+      : `${label}: no data yet`);
     return own.length ? Math.max(...own) : null;
   };
 

@@ -8,7 +8,7 @@ const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-d
 /** Asks the node; gives the document, or one with an error. */
 async function ask(path, method = "GET", body = undefined) {
   const answer = await fetch(path, { method, headers: body && { "Content-Type": "application/json" }, body: body && JSON.stringify(body) }).catch(() => null);
-  return await answer?.json().catch(() => null) ?? { error: { message: "The node does not answer." } };
+  return await answer?.json().catch(() => null) ?? { error: { message: "The node is not responding." } };
 }
 
 /**
@@ -39,25 +39,25 @@ function table(columns, action) {
 /** What a ban, or a limit of so many requests a minute, would have refused of a client, as a sentence. */
 function whatItRefuses({ requests, minutes }, limit, error) {
   const refused = minutes.reduce((sum, minute) => sum + Math.max(0, minute - limit), 0);
-  return `In the last ${minutes.length} minutes this would have refused ${limit || error ? "about " : ""}${amount(refused)} ` +
-    `of its ${count(requests, "request", "requests")}, on all nodes together.`;
+  return `In the last ${minutes.length} minutes this would have rejected ${limit || error ? "about " : ""}${amount(refused)} ` +
+    `of its ${count(requests, "request", "requests")}, across all nodes.`;
 }
 
 /** Asks whether a client is to be banned or limited, and does so. */
 function openBan(dialog, client, error, done) {
   const option = (value, text) => make("option", { value }, text);
-  const kind = make("select", { ariaLabel: "What" }, option("", "Refuse all its requests"), option("limit", "Limit it"));
+  const kind = make("select", { ariaLabel: "Action" }, option("", "Block all requests"), option("limit", "Rate-limit"));
   const limit = make("input", { type: "number", min: 1, max: 1_000_000, value: 60, required: true });
-  const limitLabel = make("label", { hidden: true }, " to ", limit, " requests a minute ");
-  const expires = make("select", { ariaLabel: "How long" }, option("1h", "for an hour"), option("10m", "for 10 minutes"), option("24h", "for a day"));
+  const limitLabel = make("label", { hidden: true }, " to ", limit, " requests per minute ");
+  const expires = make("select", { ariaLabel: "Duration" }, option("1h", "for an hour"), option("10m", "for 10 minutes"), option("24h", "for a day"));
   const [what, trouble] = [make("p.what"), make("p.bad", { role: "alert", hidden: true })];
   const chosen = () => (kind.value ? limit.valueAsNumber || 1 : 0);
   const foresee = () => {
     limitLabel.hidden = !kind.value;
     setText(what, whatItRefuses(client, chosen(), error));
   };
-  const form = make("form.change", { oninput: foresee, onchange: foresee }, make("h3", { id: "ban-title" }, `Stop ${client.name}?`), make("p", {}, kind, limitLabel, " ", expires),
-    what, trouble, make("p.buttons", {}, make("button.primary", { type: "submit" }, "Stop it"), make("button", { type: "button", onclick: () => dialog.close() }, "Cancel")));
+  const form = make("form.change", { oninput: foresee, onchange: foresee }, make("h3", { id: "ban-title" }, `Ban or limit ${client.name}?`), make("p", {}, kind, limitLabel, " ", expires),
+    what, trouble, make("p.buttons", {}, make("button.primary", { type: "submit" }, "Apply"), make("button", { type: "button", onclick: () => dialog.close() }, "Cancel")));
   form.addEventListener("submit", async (event) => {
     event.preventDefault();
     const { error } = await ask("v1/bans", "POST", { client: client.name, expires: expires.value, limit: chosen() || undefined });
@@ -78,7 +78,7 @@ function requestList() {
   const fields = Object.entries(examples).map(([name, example]) => make("input", { name, type: "search", placeholder: `${name}, such as ${example}`, ariaLabel: name }));
   const rows = table([
     ["Time", "number", ({ time }) => clock.format(time)], ["Node", "name", ({ node }) => node], ["Client", "name", ({ client }) => client],
-    ["Status", "number", ({ status }) => status || "–"], ["Took", "number", ({ microseconds }) => duration(microseconds / 1e6)],
+    ["Status", "number", ({ status }) => status || "–"], ["Duration", "number", ({ microseconds }) => duration(microseconds / 1e6)],
     ["Request", "name", ({ method, host, path }) => `${method} ${host}${path}`],
     ["Served by", "name", ({ pool, backend, reason }) => [pool, backend, reason].filter(Boolean).join(" · ")],
   ]);
@@ -88,7 +88,7 @@ function requestList() {
     shown = [];
     query = new URLSearchParams([["watch", Math.floor(Math.random() * 2 ** 52)], ...fields.filter(({ value }) => value).map(({ name, value }) => [name, value.trim()])]);
   };
-  const element = make("details", { id: "requests" }, make("summary", {}, "Requests as they end"),
+  const element = make("details", { id: "requests" }, make("summary", {}, "Live requests"),
     make("form", { onchange: restart, onsubmit: (event) => event.preventDefault() }, ...fields), note, make("div.rows", {}, rows));
   element.refresh = async () => {
     if (!element.open) return;
@@ -98,7 +98,7 @@ function requestList() {
     shown = [...requests.map((request) => ({ ...request, number: number++ })).toReversed(), ...shown].slice(0, REQUESTS_MAX);
     rows.update(shown, ({ number }) => String(number), "");
     setText(note, error?.message ?? [matched > requests.length ? `A sample: ${amount(requests.length)} of ${amount(matched)} requests in the last second.` : "All requests that match.",
-      missing.length ? `Without those of ${missing.join(", ")}.` : ""].join(" "));
+      missing.length ? `Missing requests from ${missing.join(", ")}.` : ""].join(" "));
   };
   restart();
   return element;
@@ -111,17 +111,17 @@ export function clientSection(section, dialog) {
   const [name, requests] = [(title) => [title, "name", (row) => row.name], ["Requests", "number", (row) => amount(row.requests)]];
   const lists = {
     clients: table([name("Client"), requests, ["Failed", "number", (row) => amount(row.failures)]],
-      (row) => button("Stop…", () => openBan(dialog, row(), top.clients.error, refresh))),
+      (row) => button("Ban…", () => openBan(dialog, row(), top.clients.error, refresh))),
     paths: table([name("Path"), requests]),
     failures: table([name("Failure"), requests]),
   };
   const bans = table([
-    ["Client", "name", (ban) => ban.client], ["Is", "name", (ban) => ban.limit ? `limited to ${amount(ban.limit)} a minute` : "banned"],
+    ["Client", "name", (ban) => ban.client], ["State", "name", (ban) => ban.limit ? `limited to ${amount(ban.limit)} a minute` : "banned"],
     ["Ends in", "number", (ban) => span(ban.until - Date.now() / 1000)], ["Reason", "name", (ban) => ban.reason],
-  ], (ban) => button("Take back", () => ask("v1/bans", "DELETE", { client: ban().client }).then(refresh)));
+  ], (ban) => button("Unban", () => ask("v1/bans", "DELETE", { client: ban().client }).then(refresh)));
   const [banTitle, live] = [make("summary", {}, "Bans"), requestList()];
   const content = make("div", { hidden: true }, make("div.lists", {}, ...Object.values(lists)), make("details", { id: "bans" }, banTitle, make("div.rows", {}, bans)), live);
-  const closed = make("p.quiet", { hidden: true }, "Addresses and paths of clients are shown by a Unix socket or with a token only: apus page opens this page so.");
+  const closed = make("p.quiet", { hidden: true }, "Client addresses and paths require a Unix socket or a token. Run apus dashboard to see them.");
   section.append(closed, content);
 
   async function refresh() {

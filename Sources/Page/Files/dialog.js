@@ -16,7 +16,7 @@ export const MEASURES = {
   },
   "Latency, p99": {
     values: ["slowest", "median"], format: duration,
-    read: (traffic) => duration(traffic.p99_seconds), note: (traffic) => `half within ${duration(traffic.p50_seconds)}`,
+    read: (traffic) => duration(traffic.p99_seconds), note: (traffic) => `p50 ${duration(traffic.p50_seconds)}`,
   },
   "In flight": {
     values: ["inFlight"], format: amount,
@@ -31,26 +31,26 @@ const others = (pool, backend) => (pool.backends ?? []).filter((other) => other.
 export function whatDrainingDoes(pool, backend, nodes) {
   const rest = others(pool, backend);
   const flight = backend.traffic.in_flight;
-  const texts = [`It takes nothing new on ${nodes === 1 ? "this node" : `all ${nodes} nodes`}. ${flight
-    ? `${count(flight, "request in flight ends", "requests in flight end")} by themselves.`.replace("ends by themselves", "ends by itself") : "Nothing is in flight there now."}`];
+  const texts = [`It will receive no new traffic on ${nodes === 1 ? "this node" : `all ${nodes} nodes`}. ${flight
+    ? `${count(flight, "in-flight request", "in-flight requests")} will complete.` : "Nothing is in flight there now."}`];
   if (backend.state !== "up") return { texts, isHarmful: false };
   if (!rest.length) return { texts: [`No other backend of ${pool.name} is up: clients will get status 503.`, ...texts], isHarmful: true };
   const rate = backend.traffic.requests_per_second;
   if (rate) {
     const before = pool.traffic.requests_per_second / (rest.length + 1);
     texts.push(`${count(rest.length, "other backend takes", "other backends take")} over ${number(rate)} requests a second: ` +
-      `${number(before + rate / rest.length)} for each, where it is ${number(before)} on the mean now.`);
+      `${number(before + rate / rest.length)} each, up from an average of ${number(before)}.`);
   } else texts.push(`${count(rest.length, "other backend is", "other backends are")} up.`);
   return { texts, isHarmful: false };
 }
 
 /** The consequences of another weight, as a sentence. */
 export function whatWeightDoes(pool, backend, weight) {
-  if (!(weight >= 0 && weight <= 256)) return "A weight is 0 to 256.";
+  if (!(weight >= 0 && weight <= 256)) return "The weight must be 0 to 256.";
   const rest = others(pool, backend).reduce((sum, other) => sum + other.weight, 0);
   const share = (own) => rest + own ? `${Math.round((own / (rest + own)) * 100)} %` : "0 %";
-  if (weight === 0) return `It takes nothing new${rest ? "" : ", and neither does any other: clients will get status 503"}.`;
-  return `Its share of ${pool.name} goes from ${share(backend.weight)} to ${share(weight)}, as far as the algorithm goes by weight.`;
+  if (weight === 0) return `It will receive no new traffic${rest ? "" : ", and neither will any other backend: clients will get status 503"}.`;
+  return `Its share of ${pool.name} goes from ${share(backend.weight)} to ${share(weight)}, to the extent that the algorithm uses weights.`;
 }
 
 /**
@@ -115,7 +115,7 @@ export class BackendDialog {
     if (!backend) return setText(this.facts, "This backend has left the pool.");
     const weight = backend.weight === backend.configured_weight ? `weight ${backend.weight}` : `weight ${backend.weight}, configured ${backend.configured_weight}`;
     setText(this.facts, [backend.state, backend.address, backend.zone && `zone ${backend.zone}`, weight,
-      `${backend.in_flight_here} in flight from the node that you ask`].filter(Boolean).join(" · "));
+      `${backend.in_flight_here} in flight from this node`].filter(Boolean).join(" · "));
     setText(this.reason, reasons(backend));
     this.reason.classList.toggle("bad", backend.state === "down");
     for (const tile of this.tiles) tile.update(backend.traffic);
@@ -125,7 +125,7 @@ export class BackendDialog {
   updatePool({ algorithm, states, waiting, traffic }) {
     if (!states) return setText(this.facts, "This pool is gone.");
     const counts = Object.entries(states).map(([state, some]) => `${some} ${state}`).join(", ");
-    setText(this.facts, [algorithm.replaceAll("_", " "), counts, waiting && count(waiting, "request waits", "requests wait")].filter(Boolean).join(" · "));
+    setText(this.facts, [algorithm.replaceAll("_", " "), counts, waiting && count(waiting, "request queued", "requests queued")].filter(Boolean).join(" · "));
     for (const tile of this.tiles) tile.update(traffic);
   }
 
@@ -133,7 +133,7 @@ export class BackendDialog {
   showChange(kind) {
     this.foresee = null;
     const refused = this.source.refused();
-    if (refused !== undefined) return this.form.replaceChildren(make("p.quiet", {}, `Nothing can be changed here: ${refused}.`));
+    if (refused !== undefined) return this.form.replaceChildren(make("p.quiet", {}, `Read-only: ${refused}.`));
     if (kind === "choice") {
       const drain = make("button", { type: "button", onclick: () => this.showChange("drain") });
       const weigh = make("button", { type: "button", onclick: () => this.showChange("weight") }, "Change the weight…");
@@ -153,12 +153,12 @@ export class BackendDialog {
     const until = this.expiries("until it is undrained");
     this.foresee = (pool, backend) => {
       const { texts, isHarmful } = isDrain ? whatDrainingDoes(pool, backend, this.source.nodes())
-        : { texts: [`It takes requests again${backend.state === "down" ? " as soon as it is up" : ""}, on all nodes.`], isHarmful: false };
+        : { texts: [`It will receive requests again${backend.state === "down" ? " as soon as it is up" : ""}, on all nodes.`], isHarmful: false };
       if (what.textContent === texts.join("")) return;
       what.replaceChildren(...texts.map((text, place) => make(isHarmful && place === 0 ? "p.bad" : "p", {}, text)));
     };
     this.ask(isDrain ? `Drain ${this.backend}?` : `Undrain ${this.backend}?`, what, isDrain ? until.label : null, isDrain ? "Drain" : "Undrain",
-      () => ({ drain: isDrain, ...(isDrain && until.value()) }), isDrain ? "drains" : "takes requests again");
+      () => ({ drain: isDrain, ...(isDrain && until.value()) }), isDrain ? "is draining" : "is no longer draining");
   }
 
   showWeight() {
@@ -169,13 +169,13 @@ export class BackendDialog {
     this.foresee = (pool, backend) => setText(what, whatWeightDoes(pool, backend, field.valueAsNumber));
     field.addEventListener("input", () => this.update());
     const fields = make("p", {}, make("label", {}, "Weight ", field), " ", until.label);
-    this.ask("Another weight", what, fields, "Change",
-      () => field.valueAsNumber === backend.configured_weight ? { weight: null } : { weight: field.valueAsNumber, ...until.value() }, "has another weight");
+    this.ask("Change the weight", what, fields, "Change",
+      () => field.valueAsNumber === backend.configured_weight ? { weight: null } : { weight: field.valueAsNumber, ...until.value() }, "has a new weight");
   }
 
   expiries(forever) {
     const choices = [["", forever], ["10m", "for 10 minutes"], ["1h", "for an hour"], ["8h", "for 8 hours"]];
-    const select = make("select", { ariaLabel: "How long" }, ...choices.map(([value, text]) => make("option", { value }, text)));
+    const select = make("select", { ariaLabel: "Duration" }, ...choices.map(([value, text]) => make("option", { value }, text)));
     return { label: select, value: () => (select.value ? { expires: select.value } : {}) };
   }
 
@@ -194,7 +194,7 @@ export class BackendDialog {
         return this.element.close();
       }
       trouble.hidden = false;
-      setText(trouble, answer?.ok ? `Done, but a restart may undo it: ${document.not_kept}` : document?.error?.message ?? "The node does not answer.");
+      setText(trouble, answer?.ok ? `Done, but a restart may undo it: ${document.not_kept}` : document?.error?.message ?? "The node is not responding.");
     });
     this.form.replaceChildren(form);
   }

@@ -62,7 +62,7 @@ function poolNotice(pool, isAlone) {
   }
   if (pool.states.down === 1 && down.length) {
     const [{ backend: name, reason }] = down;
-    found.push(found.length ? "; " : "", link(name, place(pool.name, name)), " of ", poolLink(pool), ` is down: ${reason ?? "nobody knows why"}`);
+    found.push(found.length ? "; " : "", link(name, place(pool.name, name)), " of ", poolLink(pool), ` is down: ${reason ?? "reason unknown"}`);
   } else if (pool.states.down) {
     found.push(found.length ? "; " : "", `${pool.states.down} of ${count(all, "backend", "backends")} of `, poolLink(pool),
       pool.states.down === 1 ? " is down" : " are down", ...(down.length ? [": ", ...names(pool, down, pool.states.down)] : []));
@@ -76,11 +76,11 @@ function memberNotice(member, { silent, cluster }, isAlone) {
   if (member.state === "dead" || member.state === "suspect") return [nodes(member.name), ` is ${member.state}`];
   const blocked = cluster?.blocked_members?.find(({ name }) => name === member.name);
   if (blocked) return [nodes(member.name), ` ${blocked.text}`];
-  if (silent.includes(member.name)) return [nodes(member.name), " does not answer: its numbers are missing here"];
+  if (silent.includes(member.name)) return [nodes(member.name), " is not responding: statistics missing"];
   // A drained node is no problem: somebody has drained it on purpose.
   if (member.state === "left" || member.draining) return null;
   if (!member.ready) return isAlone ? null : [nodes(member.name), " is not ready"];
-  return member.tcp_only ? [nodes(member.name), " is reached by TCP only"] : null;
+  return member.tcp_only ? [nodes(member.name), " is reachable over TCP only"] : null;
 }
 
 /** Members to join that take no part, without those that are known by name and have a notice already. */
@@ -126,7 +126,7 @@ export function showNotices(list, found, max) {
     const whole = parts.filter(Boolean).map((part, index) => ({ index, ...(part.text === undefined ? { text: part } : part) }));
     return { isBad, whole, key: whole.map(({ href }) => href ?? "").join(" ") };
   });
-  if (found.length > max) shown.push({ isBad: false, whole: [{ index: 0, text: `and ${count(found.length - max, "thing", "things")} more` }], key: "more" });
+  if (found.length > max) shown.push({ isBad: false, whole: [{ index: 0, text: `and ${count(found.length - max, "more issue", "more issues")}` }], key: "more" });
   keep(list, shown, ({ key, isBad }) => `${isBad} ${key}`, ({ isBad }) => {
     const item = make(isBad ? "li.bad" : "li");
     item.update = ({ whole }) => keep(item, whole, ({ index, href }) => `${index} ${href ?? ""}`, partElement);

@@ -73,7 +73,7 @@ function showSummary() {
   const living = members.filter(({ state }) => state === "alive" || state === "suspect").length;
   const whole = `${count(living, "node", "nodes")}, ${count(pools.length, "pool", "pools")}, ${count(backends, "backend", "backends")}`;
   const isBad = found.some(({ isBad }) => isBad);
-  setText(byId("headline"), found.length ? `${count(found.length, "thing needs", "things need")} attention` : `All is well: ${whole}`);
+  setText(byId("headline"), found.length ? `${count(found.length, "issue needs", "issues need")} attention` : `All is well: ${whole}`);
   byId("headline").dataset.state = isBad ? "down" : found.length ? "partly" : "up";
   showNotices(byId("notices"), found, NOTICES_MAX);
   document.title = `${found.length ? `(${found.length}) ` : ""}${overview.cluster?.name ?? overview.node} – Apus`;
@@ -152,8 +152,8 @@ async function explain() {
   const answer = await fetch("v1/cluster?pool=").catch(() => null);
   if (!answer || answer.ok) return;
   const { error } = await answer.json().catch(() => ({}));
-  const text = answer.status === 401 ? "This node asks for a token, which a browser does not have: apus page opens this page with it."
-    : error?.message ?? `The node answers with status ${answer.status}.`;
+  const text = answer.status === 401 ? "This node requires a token. Run apus dashboard to open the dashboard with it."
+    : error?.message ?? `The node returned status ${answer.status}.`;
   if (!overview) setText(byId("headline"), text);
   byId("connection").title = text;
 }
@@ -163,9 +163,9 @@ function showConnection() {
   const age = Date.now() - heardAt;
   const isLive = age < 3500;
   const element = byId("connection");
-  if (element.dataset.state === "live" && !isLive) say("The node does not answer.");
+  if (element.dataset.state === "live" && !isLive) say("The node is not responding.");
   element.dataset.state = isLive ? "live" : "waiting";
-  setText(element, isLive ? "live" : heardAt ? `no answer for ${span(age / 1000)}` : "connecting");
+  setText(element, isLive ? "live" : heardAt ? `no response for ${span(age / 1000)}` : "connecting");
   byId("main").classList.toggle("stale", !isLive && heardAt > 0);
 }
 
@@ -209,7 +209,7 @@ document.addEventListener("visibilitychange", () => {
 
 // MARK: Colours
 
-const themes = [["", "as the system has them", "◐"], ["light", "light", "○"], ["dark", "dark", "●"]];
+const themes = [["", "system default", "◐"], ["light", "light", "○"], ["dark", "dark", "●"]];
 
 function setTheme(name) {
   const [, words, sign] = themes.find(([theme]) => theme === name) ?? themes[0];
@@ -217,7 +217,7 @@ function setTheme(name) {
   else delete document.documentElement.dataset.theme;
   const button = byId("theme");
   setText(button, sign);
-  button.title = `Colours: ${words}`;
+  button.title = `Theme: ${words}`;
   button.ariaLabel = button.title;
 }
 

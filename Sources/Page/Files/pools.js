@@ -8,7 +8,7 @@ const ROWS_MAX = 100;
 
 const COLUMNS = [
   ["Name", "name"], ["State", "condition"], ["Weight", "number weight"], ["Requests/s", "number rate"], ["Failures", "number failures"],
-  ["p50", "number median"], ["p99", "number slowest"], ["In flight", "number flight"], ["Here", "number here"], ["", "course"], ["", "act"],
+  ["p50", "number median"], ["p99", "number slowest"], ["In flight", "number flight"], ["Local", "number here"], ["", "course"], ["", "act"],
 ];
 const COURSE = COLUMNS.findIndex(([, classes]) => classes === "course");
 
@@ -94,7 +94,7 @@ function poolRows(actions) {
   const [up, down] = [make("span"), make("span.quiet")];
   const states = make("span.states", {}, up, down);
   const numbers = cells("td", COLUMNS.slice(3, COURSE).map(([, name]) => name));
-  const course = chart("Requests a second", ["requests"], number);
+  const course = chart("Requests per second", ["requests"], number);
   const charts = make("button.charts", { type: "button", onclick: () => actions.show(pool.name) }, course);
   const head = make("tr.pool", {},
     make("th.name", { scope: "rowgroup" }, button, " ", algorithm), make("td.condition", {}, states), make("td.number.weight"), ...numbers,
@@ -106,7 +106,7 @@ function poolRows(actions) {
   body.update = (now) => {
     pool = now;
     setText(name, pool.name);
-    const waiting = pool.waiting ? count(pool.waiting, "request waits", "requests wait") : "";
+    const waiting = pool.waiting ? count(pool.waiting, "request queued", "requests queued") : "";
     setText(algorithm, [pool.algorithm.replaceAll("_", " "), pool.origin, waiting].filter(Boolean).join("; "));
     button.setAttribute("aria-expanded", String(actions.isOpen(pool.name)));
     const all = Object.values(pool.states).reduce((sum, some) => sum + some, 0);
@@ -123,7 +123,7 @@ function poolRows(actions) {
       item === null ? head : item === undefined ? rest : backendRow(pool.name, actions));
     const left = found.length - rows.length;
     rest.hidden = left === 0;
-    if (left) setText(rest.firstElementChild, `${count(left, "backend more", "backends more")}; find them by name, address, zone or state`);
+    if (left) setText(rest.firstElementChild, `${count(left, "more backend", "more backends")}; find them by name, address, zone or state`);
   };
   head.update = () => {};
   rest.update = () => {};
@@ -146,7 +146,7 @@ function byTrouble(one, other) {
  */
 export function poolTable(actions) {
   const heads = COLUMNS.map(([title, classes]) => make(["th", ...classes.split(" ")].join("."), { scope: "col" }, title));
-  heads[COURSE - 1].title = "In flight from the node that you ask";
+  heads[COURSE - 1].title = "In flight from this node";
   const table = make("table.pools", {}, make("thead", {}, make("tr", {}, ...heads)));
   const filter = document.getElementById("filter");
   let [pools, wanted] = [[], ""];

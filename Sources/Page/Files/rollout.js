@@ -2,12 +2,12 @@
 
 import { keep, make, setText, span, state } from "./parts.js";
 
-const ENDS = { done: "done", rejected: "taken back", abandoned: "taken back: not judged" };
+const ENDS = { done: "done", rejected: "rolled back", abandoned: "rolled back: inconclusive" };
 
 /** What a node serves, in a few words; empty before the first rollout. */
 export function served(member, { rollouts }) {
   const own = rollouts?.members.find(({ name }) => name === member.name);
-  return own?.part === "takes" && own.serves ? `configuration ${own.serves}` : own && own.part !== "silent" ? "own file" : "";
+  return own?.part === "takes" && own.serves ? `revision ${own.serves}` : own && own.part !== "silent" ? "local file" : "";
 }
 
 /** The times at which a host first took a configuration, and at which that was taken back; in seconds since 1970. */
@@ -23,8 +23,8 @@ export function rolloutTable() {
     table.closest("section").hidden = !rollout;
     if (!rollout) return;
     const begun = rollout.steps.filter(({ began }) => began).length;
-    setText(title, `Configuration ${rollout.number}, ${span(time - rollout.began)} ago`);
-    sign.update(rollout.state === "running" ? (begun ? "running" : "being checked") : begun || rollout.state === "done" ? ENDS[rollout.state] : "refused");
+    setText(title, `Revision ${rollout.number}, ${span(time - rollout.began)} ago`);
+    sign.update(rollout.state === "running" ? (begun ? "running" : "validating") : begun || rollout.state === "done" ? ENDS[rollout.state] : "rejected");
     sign.dataset.state = { done: "up", running: "unchecked" }[rollout.state] ?? "partly";
     keep(body, rollout.steps.map((step, place) => ({ ...step, place })), ({ place }) => String(place), () => {
       const [hosts, note] = [make("td.name"), make("td.quiet")];
@@ -32,7 +32,7 @@ export function rolloutTable() {
       row.update = (step) => {
         setText(hosts, `${step.place + 1}. ${step.hosts.join(", ")}`);
         const isPresent = rollout.state === "running" && step.place === begun - 1;
-        setText(note, isPresent ? all.progress ?? "taking it" : !step.began ? "not begun" : ["done", "running"].includes(rollout.state) ? "has it" : "went back");
+        setText(note, isPresent ? all.progress ?? "applying" : !step.began ? "not started" : ["done", "running"].includes(rollout.state) ? "applied" : "rolled back");
       };
       return row;
     });

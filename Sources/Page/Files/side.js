@@ -14,12 +14,12 @@ const isGone = (member) => member.state === "left";
 function trouble(member, overview) {
   if (member.state === "dead") return `dead for ${span(member.gone_seconds ?? 0)}`;
   if (isGone(member)) return "left";
-  if (overview.silent.includes(member.name)) return "does not answer";
+  if (overview.silent.includes(member.name)) return "not responding";
   if (member.state === "suspect") return "suspect";
   if (member.draining) return "draining";
   if (!member.ready) return "not ready";
-  if (member.tcp_only) return "reached by TCP only";
-  return overview.older.includes(member.name) ? "tells no numbers: an earlier release" : "";
+  if (member.tcp_only) return "reachable over TCP only";
+  return overview.older.includes(member.name) ? "no statistics: older release" : "";
 }
 
 function nodeRow() {
@@ -32,11 +32,11 @@ function nodeRow() {
   const row = make("tr", {}, name, note, requests, flight);
   row.update = ({ member, overview }) => {
     setText(label, member.name);
-    setText(place, [member.zone, member.version, served(member, overview), member.self && "here"].filter(Boolean).join(" · "));
+    setText(place, [member.zone, member.version, served(member, overview), member.self && "this node"].filter(Boolean).join(" · "));
     row.title = plain(`${member.address || "no cluster"}, host ${member.host}`);
     const what = trouble(member, overview);
     sign.update(what || "ready");
-    sign.dataset.state = !what ? "up" : isGone(member) ? "left" : ["dead", "does not answer"].some((word) => what.startsWith(word)) ? "down" : "partly";
+    sign.dataset.state = !what ? "up" : isGone(member) ? "left" : ["dead", "not responding"].some((word) => what.startsWith(word)) ? "down" : "partly";
     // The last figures of such a node are not in the sums, so they are not shown.
     const isMissing = isGone(member) || member.state === "dead" || overview.silent.includes(member.name);
     setText(requests, isMissing ? "–" : number(member.requests_per_second));
@@ -95,7 +95,7 @@ function listenerRows() {
     setText(name, listener.name);
     setText(place, `${listener.address} · ${listener.kind}${listener.tls ? " with TLS" : ""}${versionShares(listener.versions ?? [])}`);
     const refused = listener.traffic.failures_per_second;
-    setText(limit, [listener.limit ? `at most ${listener.limit}` : "", refused ? `${number(refused)}/s refused` : ""].filter(Boolean).join("; "));
+    setText(limit, [listener.limit ? `at most ${listener.limit}` : "", refused ? `${number(refused)}/s rejected` : ""].filter(Boolean).join("; "));
     setText(connections, count(listener.traffic.in_flight, "connection", "connections"));
     const all = listener.routes.map((route, place) => ({ ...route, place }));
     // Routes are shown in their order, which decides between them; if there are too many, only the busiest ones.
@@ -103,7 +103,7 @@ function listenerRows() {
     keep(body, [null, ...rows, undefined], (route) => route === null ? "head" : String(route?.place), (route) =>
       route === null ? head : route === undefined ? rest : routeRow());
     rest.hidden = all.length === rows.length;
-    setText(rest.firstElementChild, `${count(all.length - rows.length, "route more, with no more requests", "routes more, with no more requests")}`);
+    setText(rest.firstElementChild, `${count(all.length - rows.length, "more route with equal or less traffic", "more routes with equal or less traffic")}`);
   };
   return body;
 }
