@@ -2,26 +2,26 @@ import Glibc
 import Terminal
 
 extension Demo {
-    /// Time between two checks of a condition.
+    /// The polling interval.
     private static let step = Duration.milliseconds(5)
-    /// How long nothing is drawn while a condition is awaited.
+    /// The time for which drawing is suspended at the start of a wait.
     private static let quiet = Duration.milliseconds(500)
 
-    /// Waits until a condition holds, and goes on watching meanwhile.
+    /// Waits for a condition while processing child output.
     ///
-    /// Gives how long it took; nil when it did not hold in time.
+    /// Returns the elapsed time, or nil on timeout.
     func wait(atMost limit: Duration, until condition: () throws -> Bool) throws -> Duration? {
         let began = ContinuousClock.now
         while true {
             if try condition() { return ContinuousClock.now - began }
             guard ContinuousClock.now - began < limit else { return nil }
             try pump(Self.step)
-            // Not at once: asking all nodes takes a few milliseconds, and short times are told to the millisecond.
+            // Drawing queries all nodes and takes a few milliseconds, which would distort short measurements.
             if ContinuousClock.now - began > Self.quiet { draw() }
         }
     }
 
-    /// Watches until a moment, and draws if there is a screen.
+    /// Processes child output until a deadline, redrawing if there is a screen.
     func hold(until moment: ContinuousClock.Instant) throws {
         repeat {
             try pump(min(Self.step * 4, max(.zero, moment - ContinuousClock.now)))
@@ -29,7 +29,7 @@ extension Demo {
         } while ContinuousClock.now < moment
     }
 
-    /// Gives the load process an order; gives the report that answers it.
+    /// Sends a command to the load generator and returns the report that acknowledges it.
     @discardableResult
     func order(_ order: LoadOrder) throws -> LoadResults {
         guard let load else { throw DemoError.noTraffic }
@@ -43,7 +43,9 @@ extension Demo {
         return answer
     }
 
-    /// Reads what processes say for a while; throws when one of them ended or the demo shall end.
+    /// Reads child output for a while.
+    ///
+    /// Throws if a child exited or the demo was interrupted.
     private func pump(_ time: Duration) throws {
         guard !Interrupt.isRequested else { throw DemoInterrupted() }
         let talkers = backends.map(\.process) + (load.map { [$0.process] } ?? [])
@@ -57,13 +59,13 @@ extension Demo {
         load?.read()
         let all = talkers + (nodes + loners).compactMap(\.process)
         if let ended = all.first(where: { $0.ending != nil }) {
-            // A signal from the terminal's side may have reached it first.
+            // A signal from the terminal may have reached the child first.
             guard !Interrupt.isRequested else { throw DemoInterrupted() }
             throw DemoError.endedEarly(ended.name, log: files.log(of: ended.name))
         }
     }
 
-    /// Draws the present moment, not more often than a person can read.
+    /// Redraws the screen, throttled to a readable rate.
     func draw() {
         guard let screen, let load, screen.isDue else { return }
         let nodes = nodesInUse

@@ -3,11 +3,11 @@ import Control
 import Glibc
 import Terminal
 
-/// The demo: starts the processes, plays the acts, ends the processes in order.
+/// Runs the demo: starts its processes, plays the scenarios and shuts down in order.
 package final class Demo {
-    /// Each node's part of the clients.
+    /// Each node's percentage of the clients.
     static let shares = [80, 15, 5]
-    /// Requests a second, of all clients: what three of the four backends can serve.
+    /// The total request rate, which three of the four backends can sustain.
     static let rate = 200
 
     let script: DemoScript
@@ -15,9 +15,9 @@ package final class Demo {
     let keyFile: String
     var backends: [DemoBackend] = []
     var nodes: [DemoNode]
-    /// The same nodes without a cluster, while there is a comparison.
+    /// The unclustered nodes that run during the comparison.
     var loners: [DemoNode] = []
-    /// Whether clients send to the cluster, and not to the nodes without one.
+    /// Whether traffic goes to the cluster instead of the standalone nodes.
     var isAtCluster = true
     var load: DemoLoad?
     var story: DemoStory
@@ -26,20 +26,20 @@ package final class Demo {
     var comparison: DemoComparison?
     var start = ContinuousClock.now
 
-    /// The backends that the nodes' configurations name.
+    /// The backends to put in the nodes' configurations.
     var places: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
-    /// Where the cluster's page is: at the node that is never killed.
+    /// The dashboard URL of the node that is never killed.
     var page: String { nodes.last?.page ?? "" }
     var nodesInUse: [DemoNode] { isAtCluster ? nodes : loners }
 
-    /// Plays for some seconds, or until the user or the system ends it.
+    /// Runs the demo for a given time, or until it is interrupted.
     ///
-    /// The processes that it starts are commands of this same program: `demo-backend`, `demo-load` and `demo-node`.
+    /// Its child processes are subcommands of this executable: `demo-backend`, `demo-load` and `demo-node`.
     ///
     /// - Parameters:
-    ///   - seconds: All the time there is; nil for any.
-    ///   - clusterKey: A key for the nodes, as key files hold it.
-    /// - Throws: Why no traffic flowed, or which process failed.
+    ///   - seconds: The total duration, or nil for no limit.
+    ///   - clusterKey: The cluster key, in key file format.
+    /// - Throws: If no traffic flowed or a process failed.
     package static func run(seconds: Int?, clusterKey: String) throws {
         Interrupt.install()
         try FileLimit.ensure()
@@ -48,7 +48,6 @@ package final class Demo {
         try Demo(script: DemoScript(seconds: seconds), files: files, clusterKey: clusterKey).run()
     }
 
-    /// A demo after a script that keeps its files in a directory.
     private init(script: DemoScript, files: DemoFiles, clusterKey: String) throws(DemoError) {
         self.script = script
         self.files = files
@@ -57,14 +56,16 @@ package final class Demo {
         story = DemoStory(start: .now, isPlain: true)
     }
 
-    /// Runs to the end, by itself or on a signal; throws ``DemoError`` when no traffic flowed or a process did not do well.
+    /// Runs until the script ends or a signal arrives.
+    ///
+    /// Throws ``DemoError`` if no traffic flowed or a process failed.
     private func run() throws {
         do {
             try begin()
             do {
                 try play()
             } catch is DemoInterrupted {
-                story.tell("interrupted: ending all in order")
+                story.tell("interrupted: shutting down")
             }
             try finish()
         } catch {
@@ -92,7 +93,7 @@ package final class Demo {
         guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAll($0) } }) != nil else {
             throw DemoError.notStarted("the cluster", log: nodes.map { files.log(of: $0.name) }.joined())
         }
-        Console.print("the cluster in a browser: \(page)")
+        Console.print("cluster dashboard: \(page)")
         let load = try DemoLoad(shares: Self.shares, directory: files.directory, log: files.logFile(of: "load"))
         self.load = load
         try order(.ports(nodes.map(\.port)))
@@ -103,7 +104,7 @@ package final class Demo {
         try order(.rate(Self.rate))
     }
 
-    /// Starts a node that joins those that run, and waits until they can find it.
+    /// Starts a node that joins the running ones, and waits until it is gossiping.
     func startMember(_ node: DemoNode) throws {
         let seeds = nodes.filter { $0 !== node && $0.process != nil }.compactMap(\.gossipAddress)
         try node.start(places, cluster: .init(keyFile: keyFile, seeds: seeds))
@@ -112,14 +113,13 @@ package final class Demo {
         }
     }
 
-    /// Waits until a node serves.
     func awaitReady(_ node: DemoNode) throws {
         guard try wait(atMost: .seconds(15), until: { node.isReady() }) != nil else {
             throw DemoError.notStarted(node.name, log: files.log(of: node.name))
         }
     }
 
-    /// Whether a node holds all to be alive.
+    /// Whether a node considers all members alive.
     func seesAll(_ node: DemoNode) -> Bool {
         node.members().count { $0.state == .alive } == nodes.count
     }
@@ -143,7 +143,7 @@ package final class Demo {
                 case .kill: try playKill(until: due)
                 case .comparison: try playComparison(until: due)
                 }
-                // An act that took longer than planned does not shorten the next one, but for the last.
+                // A scenario that overran does not shorten the next one, except for the last.
                 if slot.act == .kill || script.repeats { due = max(due, .now) }
             }
         } while script.repeats
@@ -152,9 +152,9 @@ package final class Demo {
     static var sharesText: String { shares.map { "\($0)" }.joined(separator: "/") + " %" }
     private static var namesText: String { (1...shares.count).map { "node-\($0)" }.joined(separator: "/") }
 
-    // MARK: Ending
+    // MARK: Shutdown
 
-    /// Ends load, nodes and backends in this order, so that no request is cut off by the end itself.
+    /// Stops the load generator, the nodes and the backends in that order, so that shutdown aborts no request.
     private func finish() throws {
         screen?.leave()
         let elapsed = ContinuousClock.now - start
@@ -170,7 +170,7 @@ package final class Demo {
         for node in nodes + loners { node.process?.send(signal: SIGTERM) }
         for node in nodes + loners {
             guard let process = node.process else { continue }
-            // One that was only starting does not know yet how to end in order.
+            // A node that is still starting has no SIGTERM handler yet.
             if !node.isServing, process.waitForEnd(until: .now + .seconds(15)) == .killed(signal: SIGTERM) { continue }
             expectEnd(process, within: .seconds(15))
         }
@@ -193,7 +193,7 @@ package final class Demo {
         guard report.answered > report.answers[4] else { throw DemoError.noTraffic }
     }
 
-    /// Ends everything at once, after a failure.
+    /// Stops all processes immediately after a failure.
     private func abandon() {
         load?.give(.end)
         load?.process.closeInput()
@@ -204,5 +204,5 @@ package final class Demo {
     }
 }
 
-/// The user or the system wants the demo to end.
+/// Thrown when a signal interrupts the demo.
 struct DemoInterrupted: Error {}

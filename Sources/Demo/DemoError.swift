@@ -17,11 +17,11 @@ enum DemoError: Error, CustomStringConvertible {
         case .noDirectory(let code): "cannot make a temporary directory: \(String(cString: strerror(code)))"
         case .cannotWrite(let path, let code): "cannot write \(path): \(String(cString: strerror(code)))"
         case .notStarted(let name, let log): "\(name) did not start\(Self.quoted(log))"
-        case .endedEarly(let name, let log): "\(name) ended too early\(Self.quoted(log))"
-        case .endedBadly(let names, let log): "\(names.joined(separator: ", ")) did not end well\(Self.quoted(log))"
-        case .noTraffic: "no request was answered"
-        case .hangs(let name): "\(name) does not react"
-        case .refused(let name, let reason): "\(name) refused a command: \(reason)"
+        case .endedEarly(let name, let log): "\(name) exited early\(Self.quoted(log))"
+        case .endedBadly(let names, let log): "\(names.joined(separator: ", ")) did not exit cleanly\(Self.quoted(log))"
+        case .noTraffic: "no request succeeded"
+        case .hangs(let name): "\(name) is not responding"
+        case .refused(let name, let reason): "\(name) rejected a command: \(reason)"
         case .tooFewFiles(let limit):
             "a process may open \(limit) files only, and \(FileLimit.needed) are needed: raise the limit (ulimit -n)"
         case .interrupted: "interrupted before it had started"
@@ -29,6 +29,6 @@ enum DemoError: Error, CustomStringConvertible {
     }
 
     private static func quoted(_ log: String) -> String {
-        log.isEmpty ? "" : "; it said:\n\(log)"
+        log.isEmpty ? "" : "; its log:\n\(log)"
     }
 }

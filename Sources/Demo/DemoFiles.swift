@@ -5,10 +5,10 @@ struct DemoFiles {
 
     func path(of name: String) -> String { "\(directory)/\(name)" }
 
-    /// The path of the file that takes a process' standard error.
+    /// The path of the file that captures a process's stderr.
     func logFile(of process: String) -> String { path(of: "\(process).log") }
 
-    /// The beginning of what a process wrote to standard error: whoever crashes says why before the long trace.
+    /// Returns the start of a process's stderr, where a crash message precedes the long backtrace.
     func log(of process: String) -> String {
         let descriptor = open(logFile(of: process), O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return "" }
@@ -18,7 +18,7 @@ struct DemoFiles {
         return String(decoding: bytes[..<max(0, count)], as: UTF8.self)
     }
 
-    /// Makes a file, or makes it anew; gives its path.
+    /// Creates or overwrites a file, and returns its path.
     func write(_ text: String, to name: String) throws(DemoError) -> String {
         let path = path(of: name)
         let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)

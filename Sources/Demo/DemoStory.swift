@@ -1,9 +1,9 @@
 import Terminal
 
-/// The demo's log of what was done and seen, told as it happens.
+/// The demo's timestamped log of actions and observations.
 final class DemoStory {
     private let start: ContinuousClock.Instant
-    /// Whether lines are printed at once; else they are shown by whoever draws.
+    /// Whether lines are printed immediately instead of drawn on the live screen.
     private let isPlain: Bool
     private(set) var lines: [String] = []
 
@@ -12,7 +12,7 @@ final class DemoStory {
         self.isPlain = isPlain
     }
 
-    /// Lines kept, at most: a demo without an end must not grow without one.
+    /// The maximum number of retained lines, since the demo may run indefinitely.
     private static let linesMax = 1_000
 
     func tell(_ text: String) {

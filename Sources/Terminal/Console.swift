@@ -1,11 +1,11 @@
 import Base
 import Glibc
 
-/// Standard output and standard error, without a buffer: what was written stays written however the process ends.
+/// Unbuffered stdout and stderr, so no output is lost however the process exits.
 ///
-/// Lines may hold text of others, such as names of members and reasons: it cannot end its line or control the terminal.
+/// Lines may contain untrusted text, such as member names, so line breaks and terminal control characters are escaped.
 package enum Console {
-    /// Whether a person watches standard output.
+    /// Whether stdout is a terminal.
     package static var isTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
 
     /// Writes a line to standard output.
@@ -13,12 +13,12 @@ package enum Console {
         write(PlainText.of(line) + "\n", to: STDOUT_FILENO)
     }
 
-    /// Writes a line to standard output that must not get lost; returns whether all of it was taken.
+    /// Writes an unescaped line to stdout, and returns whether it was written completely.
     package static func deliver(_ line: String) -> Bool {
         write(line + "\n", to: STDOUT_FILENO)
     }
 
-    /// Writes text as it is to standard output.
+    /// Writes unescaped text to stdout.
     package static func write(_ text: String) {
         write(text, to: STDOUT_FILENO)
     }
@@ -28,7 +28,7 @@ package enum Console {
         write(PlainText.of(line) + "\n", to: STDERR_FILENO)
     }
 
-    /// Writes lines to standard error, at once: there may be thousands.
+    /// Writes lines to stderr in one batch, since there may be thousands.
     package static func printErrors(_ lines: [String]) {
         write(lines.map { PlainText.of($0) + "\n" }.joined(), to: STDERR_FILENO)
     }
@@ -41,7 +41,7 @@ package enum Console {
             while !rest.isEmpty {
                 let count = Glibc.write(descriptor, rest.baseAddress, rest.count)
                 if count < 0, errno == EINTR { continue }
-                // Nobody reads any more, or the disk is full; most callers have nobody whom they could tell.
+                // The pipe is closed or the disk is full. Most callers have nowhere to report that.
                 guard count > 0 else { return false }
                 rest = UnsafeRawBufferPointer(rebasing: rest[count...])
             }

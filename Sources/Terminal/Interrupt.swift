@@ -4,12 +4,12 @@ import Synchronization
 /// Set by the signal handler, which may do little else.
 private let interrupted = Atomic(false)
 
-/// The wish of the user (Ctrl-C) or the system that a command ends.
+/// Records termination signals, such as Ctrl-C, for CLI commands to poll.
 package enum Interrupt {
-    /// Whether a signal asked for the end.
+    /// Whether a termination signal has arrived.
     package static var isRequested: Bool { interrupted.load(ordering: .relaxed) }
 
-    /// Takes SIGINT, SIGTERM and SIGHUP, and lets a closed standard output be an error of write(2).
+    /// Traps SIGINT, SIGTERM and SIGHUP, and ignores SIGPIPE so that write(2) returns an error instead.
     package static func install() {
         // The variable is initialized here, since a signal handler may not do that.
         interrupted.store(false, ordering: .relaxed)

@@ -1,8 +1,8 @@
 import Glibc
 
-/// The terminal while a command has it: a screen of its own, which gives back what was there before, and keys without Return.
+/// Full-screen terminal mode, with the alternate screen buffer and unbuffered key input.
 package enum Screen {
-    /// How the terminal was; nil where standard input is none.
+    /// The terminal settings to restore, or nil if stdin is not a terminal.
     nonisolated(unsafe) private static var former: termios?
 
     package static func enter() {
@@ -20,7 +20,7 @@ package enum Screen {
         Console.write("\u{1B}[?25h\u{1B}[?1049l")
     }
 
-    /// Whether somebody has pressed q since this was last asked.
+    /// Whether q was pressed since the last check.
     package static var isLeaveWanted: Bool {
         guard former != nil else { return false }
         var wanted = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
@@ -32,13 +32,15 @@ package enum Screen {
         return false
     }
 
-    /// Draws the lines that fit over those of the last time; `lines` makes them for a number of columns.
+    /// Redraws the screen with the lines that fit.
+    ///
+    /// `lines` receives the terminal's width.
     package static func draw(_ lines: (Int) -> [ScreenLine]) {
         let (rows, columns) = size
-        // One column less: clearing behind a line that fills its row would take its last character.
+        // Leave the last column free, because erasing after a full row would delete its last character.
         let fitted = ScreenLine.fitted(lines(columns), rows: rows, columns: columns - 1)
-        // From the top left, each line cleared behind its text, and all below the last; no line feed after it, which would
-        // scroll a full screen.
+        // Move to the top left, erase after each line, and erase below the last. A final line feed would scroll a full
+        // screen.
         Console.write("\u{1B}[H" + fitted.map { $0.colored + "\u{1B}[K" }.joined(separator: "\n") + "\u{1B}[J")
     }
 

@@ -1,6 +1,6 @@
 import Base
 
-/// A line on a terminal and how it stands out.
+/// A styled line of terminal output.
 package struct ScreenLine: Equatable {
     package enum Style: String {
         case plain = ""
@@ -9,7 +9,7 @@ package struct ScreenLine: Equatable {
         case alarm = "\u{1B}[31m"
     }
 
-    /// What it says, without anything that would control the terminal.
+    /// The text, with control characters escaped.
     package let text: String
     package var style: Style
 
@@ -18,12 +18,12 @@ package struct ScreenLine: Equatable {
         self.style = style
     }
 
-    /// The text with what makes a terminal show its style.
+    /// The text wrapped in its style's ANSI escape sequences.
     package var colored: String {
         style == .plain ? text : style.rawValue + text + "\u{1B}[0m"
     }
 
-    /// The lines that fit: the last one says how many do not.
+    /// Truncates lines to the screen size, ending with a count of the omitted lines.
     package static func fitted(_ lines: [ScreenLine], rows: Int, columns: Int) -> [ScreenLine] {
         let rows = max(2, rows)
         var fitted = lines

@@ -5,13 +5,13 @@ import Glibc
 import Node
 import Terminal
 
-/// The option that names a running node, and the functions that ask it.
+/// The `--admin` option, with helpers for calling that node's admin API.
 struct AdminOption: ParsableArguments {
     @Option(
         name: .customLong("admin"),
         help: """
             The node's admin address: HOST:PORT, [IPv6]:PORT or unix:/path. Default: unix:/run/apus/admin.sock, where the \
-            packaged node answers, if that exists, else 127.0.0.1:9901.
+            packaged node listens, if that exists, else 127.0.0.1:9901.
             """,
         transform: { text in
             guard let endpoint = Endpoint(text: text) else {
@@ -24,22 +24,24 @@ struct AdminOption: ParsableArguments {
 
     @OptionGroup var token: TokenOption
 
-    /// Where the first instance of a packaged node answers.
+    /// The admin socket of the first instance of a packaged install.
     static let packagedSocket = "/run/apus/admin.sock"
 
     var endpoint: Endpoint { self.endpoint(instance: nil) }
 
-    /// The address to ask; where none was given, that of instance N of a packaged node.
+    /// Returns the `--admin` address, or else the default address of the given instance.
     func endpoint(instance: Int?) -> Endpoint {
         if let given = self.given { return given }
         if let instance { return Endpoint.unix(Self.packagedSocket).forInstance(instance) }
-        // access(2) gives 0 for a file that can be seen, whoever may write to it.
+        // F_OK tests only for existence, not for write permission.
         return access(Self.packagedSocket, F_OK) == 0 ? .unix(Self.packagedSocket) : Configuration.adminDefault
     }
 
-    /// Asks the node; prints why it could not, and ends with 69 when no node answered, else with 1.
+    /// Calls the admin API.
     ///
-    /// `timeout`: For the connection, and for each wait in the answer.
+    /// On failure, prints the error and exits with 69 if the node is unreachable, otherwise with 1.
+    ///
+    /// `timeout` applies to connecting and to each read.
     func ask<Answer>(timeout: Duration = .seconds(5), _ question: (AdminClient) throws -> Answer) throws -> Answer {
         do {
             return try question(client(timeout: timeout))
@@ -50,9 +52,9 @@ struct AdminOption: ParsableArguments {
         }
     }
 
-    /// The client that asks the node; prints what is wrong with the token's file, and ends with 1 then.
+    /// Creates a client, or prints the error and exits with 1 if the token file is invalid.
     ///
-    /// `instance`: The packaged node's number, where no address was given. `timeout`: As for ``ask(timeout:_:)``.
+    /// `instance` selects a packaged instance if no address was given.
     func client(instance: Int? = nil, timeout: Duration = .seconds(5)) throws -> AdminClient {
         let endpoint = self.endpoint(instance: instance)
         do {

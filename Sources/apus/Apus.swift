@@ -5,7 +5,7 @@ import Control
 struct Apus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "apus",
-        abstract: "A load balancer that is a cluster.",
+        abstract: "A clustered load balancer.",
         version: BuildInfo.version,
         subcommands: [
             RunCommand.self, CheckCommand.self, StatusCommand.self, MembersCommand.self, PoolsCommand.self,

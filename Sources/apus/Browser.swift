@@ -1,13 +1,13 @@
 import Base
 import Glibc
 
-/// The browser of the user who sits at this host.
+/// Opens a link in the local user's browser.
 final class Browser {
     private static let opener = "xdg-open"
-    /// Holds a file that leads to the link, which would itself stand in the list of processes, where everybody can read it.
+    /// Holds a redirect file, so that the secret link does not appear in the process list.
     private let folder: PrivateDirectory
 
-    /// Opens a link; nil where there is no desktop, or nothing that opens links.
+    /// Opens a link, or returns nil if there is no desktop or no `xdg-open`.
     init?(opening link: String) {
         guard getenv("DISPLAY") != nil || getenv("WAYLAND_DISPLAY") != nil, let folder = PrivateDirectory() else {
             return nil

@@ -5,7 +5,7 @@ import Import
 import Node
 import Terminal
 
-/// What names the configuration file on the command line, and the reading of it.
+/// The command line arguments that select the configuration file, and its loading.
 struct ConfigurationFile: ParsableArguments {
     static let standard = "/etc/apus/apus.yaml"
 
@@ -14,25 +14,28 @@ struct ConfigurationFile: ParsableArguments {
 
     @Option(
         name: [.customLong("config"), .customShort("c"), .customShort("f")],
-        help: "The same.",
+        help: "The configuration file, as an option.",
         completion: .file(extensions: ["yaml"])
     )
     var option: String?
 
-    /// Whether it is the one that the package's units read.
+    /// Whether this is the file that the packaged systemd units use.
     var isPackaged: Bool { path == Self.standard }
 
     var path: String { file ?? option ?? Self.standard }
 
     func validate() throws {
         if let file, let option, file != option {
-            throw ValidationError("one configuration file is read, got \(file) and \(option)")
+            throw ValidationError("expected one configuration file, got \(file) and \(option)")
         }
     }
 
-    /// Reads and validates the file; prints everything that is wrong with it, one error a line, and ends with 78.
+    /// Loads and validates the file.
     ///
-    /// `isStrict`: Whether a certificate out of its time is an error. `host`: The instances among which it is to work.
+    /// On failure, prints one error per line and exits with 78.
+    ///
+    /// `isStrict` makes expired or not yet valid certificates an error. `host` describes the instances that share the
+    /// file.
     func load(isStrict: Bool = false, on host: SharedHost = SharedHost()) throws -> Configuration {
         do {
             return try Self.load(path: path, isStrict: isStrict, on: host) { Console.printError($0) }
@@ -42,7 +45,7 @@ struct ConfigurationFile: ParsableArguments {
         }
     }
 
-    /// The same for the file at a path; errors are thrown, and `warn` is called for what should be corrected.
+    /// Loads and validates the file at a path, throwing errors and passing warnings to `warn`.
     static func load(
         path: String,
         isStrict: Bool = false,
@@ -79,11 +82,11 @@ struct ConfigurationFile: ParsableArguments {
         }
     }
 
-    /// The error for a file that is another program's; nil for any other.
+    /// Returns an error that suggests `apus import` if the file is another proxy's configuration.
     private static func foreign(_ bytes: [UInt8], _ path: String) -> String? {
         let text = Document.text(of: bytes)
         guard let product = Product.of(text), product != .envoy || text.contains("static_resources") else { return nil }
         return "\(path):1:1: error: is for \(product.rawValue), not for Apus; "
-            + "`apus import \(path) >apus.yaml` makes a configuration of it"
+            + "`apus import \(path) >apus.yaml` converts it"
     }
 }

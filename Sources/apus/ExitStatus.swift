@@ -1,10 +1,10 @@
 import ArgumentParser
 
-/// The exit statuses besides 0 and 64 (wrong usage, which the argument parser gives); see sysexits.h.
+/// Exit codes from sysexits.h, besides 0 and ArgumentParser's 64 for usage errors.
 enum ExitStatus {
     static let failed = ExitCode(1)
-    /// No node answered.
+    /// The node could not be reached.
     static let unreachable = ExitCode(69)
-    /// The configuration is bad or cannot be read.
+    /// The configuration is invalid or unreadable.
     static let badConfiguration = ExitCode(78)
 }

@@ -2,7 +2,7 @@ import ApusConfiguration
 import Base
 import Glibc
 
-/// What this host has for a configuration: its files, and the environment of the process.
+/// Gives the configuration loader access to the host's files and environment variables.
 struct HostSurroundings: Surroundings {
     var sizeMax = Configuration.fileSizeLimit
 

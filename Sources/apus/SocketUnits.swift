@@ -3,11 +3,11 @@ import Control
 import Glibc
 import Import
 
-/// What systemd's units on this host say of the instances of a packaged node.
+/// Reads a packaged install's instances and sockets from the host's systemd units.
 struct SocketUnits {
-    /// Where units are; what comes later wins.
+    /// The unit directories, in increasing order of precedence.
     private static let standardFolders = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]
-    /// Where the package's units listen, for a host that has none of them yet.
+    /// The default addresses of the packaged socket units, used if they are not installed.
     private static let packaged: [String: [Endpoint]] = [
         "http": [.ip("::", port: 80)],
         "https": [.ip("::", port: 443)],
@@ -30,7 +30,7 @@ struct SocketUnits {
             .filter { (1...1_000).contains($0) }.max() ?? 1
     }
 
-    /// This host as `apus import` knows it; nil where systemd does not run instances of the package.
+    /// The host description for `apus import`, or nil unless the package runs under systemd.
     var packagedHost: PackagedHost? {
         guard access("/run/systemd/system", F_OK) == 0, self.has("apus@.service") else { return nil }
         return PackagedHost(files: [ConfigurationFile.standard, "/usr/share/apus/apus.yaml"], sockets: self.sockets)
@@ -40,7 +40,7 @@ struct SocketUnits {
         self.folders.contains { !HostSurroundings().paths(matching: "\($0)/\(unit)").isEmpty }
     }
 
-    /// Where stream sockets listen, by the name under which instances know them.
+    /// The addresses of stream sockets, by file descriptor name.
     var sockets: [String: [Endpoint]] {
         Self.packaged.merging(self.places(of: "ListenStream")) { $1 }
             .filter { $0.key != "https" || !self.isOff("apus-https.socket") }
@@ -49,13 +49,13 @@ struct SocketUnits {
     /// The names of datagram sockets; nil on a host without the package's units.
     var datagramNames: Set<String>? { self.has("apus@.service") ? Set(self.places(of: "ListenDatagram").keys) : nil }
 
-    /// Only who enables one of the package's optional units has its port.
+    /// Whether an optional packaged unit is installed but not enabled, and so holds no port.
     private func isOff(_ unit: String) -> Bool {
         ["apus-https.socket", "apus-http3.socket"].contains(unit) && self.has(unit)
             && !self.has("sockets.target.wants/\(unit)")
     }
 
-    /// The addresses that a key of socket units has, by the sockets' names.
+    /// Returns the addresses of a directive such as `ListenStream`, by socket name.
     private func places(of key: String) -> [String: [Endpoint]] {
         var paths: [String: String] = [:]
         for folder in self.folders {
@@ -65,7 +65,7 @@ struct SocketUnits {
         }
         var found: [String: [Endpoint]] = [:]
         for (unit, path) in paths where !self.isOff(unit) {
-            // Drop-ins follow the unit, by their names.
+            // Drop-ins apply after the unit, sorted by name.
             let additions = self.folders.flatMap { HostSurroundings().paths(matching: "\($0)/\(unit).d/*.conf") }
                 .sorted { ($0.split(separator: "/").last ?? "") < ($1.split(separator: "/").last ?? "") }
             var name = unit
@@ -92,7 +92,9 @@ struct SocketUnits {
         return String(parts[1].drop { $0 == " " }.prefix { $0 != " " && $0 != "\r" })
     }
 
-    /// A port alone is one of all addresses.
+    /// Parses a listen address.
+    ///
+    /// A bare port means all addresses.
     private static func endpoint(_ value: String) -> Endpoint? {
         if let port = Int(value) { return (1...65_535).contains(port) ? .ip("::", port: port) : nil }
         return value.hasPrefix("/") ? .unix(value) : Endpoint(text: value)

@@ -3,28 +3,28 @@ import ArgumentParser
 import Control
 import Glibc
 
-/// The option that names the file with a node's token, and the search for that file.
+/// The `--token-file` option and its defaults.
 struct TokenOption: ParsableArguments {
-    /// Names the file where the option does not.
+    /// The environment variable used if the option is absent.
     static let variable = "APUS_TOKEN_FILE"
-    /// Where the token of this host's nodes is unless told otherwise.
+    /// The default token file for local nodes.
     static let standard = "/etc/apus/admin.token"
 
     @Option(
         name: .customLong("token-file"),
         help: """
-            The file with the token that the node asks for. Default: that in $\(Self.variable), else \(Self.standard) for a \
-            node of this host, if it can be read.
+            The file containing the admin API token. Default: $\(Self.variable), else \(Self.standard) for a \
+            local node, if readable.
             """,
         completion: .file()
     )
     var path: String?
 
-    /// The token for a node; nil where there is none.
+    /// Returns the token for a node, if any.
     ///
-    /// A file that nobody named is used for nodes of this host alone, so that no other host gets to know its token.
+    /// The default file is used only for local nodes, so its token never leaks to another host.
     ///
-    /// - Throws: What is wrong with a file that was named.
+    /// - Throws: If an explicitly specified file is invalid.
     func token(for endpoint: Endpoint) throws(TokenFile.Fault) -> String? {
         let variable = getenv(Self.variable).map { String(cString: $0) } ?? ""
         if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }

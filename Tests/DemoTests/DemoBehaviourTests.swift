@@ -9,7 +9,7 @@ struct DemoBehaviourTests {
 
     private func time(_ milliseconds: Int64) -> NIODeadline { Self.start + .milliseconds(milliseconds) }
 
-    @Test("eight are worked on at once, the ninth waits for the first to be done")
+    @Test("eight requests run concurrently, and the ninth is queued")
     func workers() {
         let behaviour = DemoBehaviour(.steady, start: Self.start)
         for _ in 0..<8 {
@@ -21,14 +21,14 @@ struct DemoBehaviourTests {
         #expect(behaviour.inFlight == 8)
     }
 
-    @Test("luck decides between half and one and a half of the mean")
+    @Test("service time ranges from 0.5 to 1.5 times the mean")
     func luck() {
         let behaviour = DemoBehaviour(.slow, start: Self.start)
         #expect(behaviour.begin(now: time(0), luck: 0) == .answer(status: 200, after: .milliseconds(40)))
         #expect(behaviour.begin(now: time(0), luck: 1) == .answer(status: 200, after: .milliseconds(120)))
     }
 
-    @Test("the weak one gets worse with each request")
+    @Test("the weak backend slows down with concurrency")
     func weak() {
         let behaviour = DemoBehaviour(.weak, start: Self.start)
         #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(10)))
@@ -37,7 +37,7 @@ struct DemoBehaviourTests {
         #expect(behaviour.begin(now: time(0), luck: 0.5) == .answer(status: 200, after: .milliseconds(190)))
     }
 
-    @Test("the flaky one hangs up and fails its checks for two of five seconds, unless it is calm")
+    @Test("the flaky backend fails for two of every five seconds unless failures are disabled")
     func flaky() {
         let behaviour = DemoBehaviour(.flaky, start: Self.start)
         #expect(behaviour.healthReaction(now: time(500)) == .answer(status: 200, after: .zero))
@@ -51,7 +51,7 @@ struct DemoBehaviourTests {
         #expect(behaviour.healthReaction(now: time(6_500)) == .answer(status: 200, after: .zero))
     }
 
-    @Test("the others never fail", arguments: [DemoBackendKind.steady, .slow, .weak])
+    @Test("the other backends never fail", arguments: [DemoBackendKind.steady, .slow, .weak])
     func reliable(kind: DemoBackendKind) {
         let behaviour = DemoBehaviour(kind, start: Self.start)
         for second in 0..<10 as Range<Int64> {

@@ -17,7 +17,7 @@ struct DemoConfigurationTests {
         return try Configuration.load(bytes: Array(demo.yaml.utf8), file: "node-2.yaml", checkRegex: { _ in nil })
     }
 
-    @Test("a node by itself is good, and leaves every port to the kernel")
+    @Test("a standalone configuration is valid and uses ephemeral ports")
     func alone() throws {
         let configuration = try load(nil)
         #expect(configuration.cluster == nil)
@@ -31,7 +31,7 @@ struct DemoConfigurationTests {
         #expect(backends.map(\.address) == (8_001...8_004).map { .ip("127.0.0.1", port: $0) })
     }
 
-    @Test("a member has a key and those it joins", arguments: [[], ["127.0.0.1:7001", "127.0.0.1:7002"]])
+    @Test("a member's configuration has a key and seeds", arguments: [[], ["127.0.0.1:7001", "127.0.0.1:7002"]])
     func member(seeds: [String]) throws {
         let cluster = try #require(try load(.init(keyFile: "/tmp/demo/cluster.key", seeds: seeds)).cluster)
         #expect(cluster.security == .keyFile("/tmp/demo/cluster.key"))

@@ -9,7 +9,7 @@ struct DemoScriptTests {
     }
 
     @Test(
-        "whatever the time, it is used up and not exceeded",
+        "the script fills exactly the available time",
         arguments: [1, 2, 3, 4, 5, 6, 10, 14, 20, 50, 60, 100, 86_400]
     )
     func usesItsTime(seconds: Int) {
@@ -20,7 +20,7 @@ struct DemoScriptTests {
         #expect(!script.repeats)
     }
 
-    @Test("an act is played or left out", arguments: [1, 3, 4, 5, 10, 60, 1_000])
+    @Test("each scenario is either played or listed as omitted", arguments: [1, 3, 4, 5, 10, 60, 1_000])
     func nothingIsForgotten(seconds: Int) {
         let script = DemoScript(seconds: seconds)
         for act in DemoAct.allCases {
@@ -29,7 +29,7 @@ struct DemoScriptTests {
     }
 
     @Test(
-        "the less time, the fewer acts",
+        "less time means fewer scenarios",
         arguments: [
             (1, []), (3, [.comparison]), (4, [.drain, .comparison]), (5, [.weight, .drain, .comparison]),
             (14, [.weight, .drain, .kill, .comparison]), (60, [.weight, .drain, .kill, .comparison]),
@@ -39,7 +39,7 @@ struct DemoScriptTests {
         #expect(DemoScript(seconds: seconds).slots.map(\.act) == acts)
     }
 
-    @Test("with much time the acts come again, and the comparison last")
+    @Test("with spare time, scenarios repeat and the comparison comes last")
     func repeatsInside() {
         let acts = DemoScript(seconds: 120).slots.map(\.act)
         #expect(acts.count { $0 == .kill } >= 2)
@@ -47,7 +47,7 @@ struct DemoScriptTests {
         #expect(acts.count { $0 == .comparison } == 1)
     }
 
-    @Test("without an end everything is played again and again")
+    @Test("without a time limit, the script loops")
     func endless() {
         let script = DemoScript(seconds: nil)
         #expect(script.repeats && script.omitted.isEmpty)

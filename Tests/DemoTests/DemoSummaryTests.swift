@@ -28,43 +28,43 @@ struct DemoSummaryTests {
         ).lines
     }
 
-    @Test("scripts find the number of requests and of those that were not answered")
+    @Test("scripts can parse the total and failed request counts")
     func parseable() throws {
         let requests = try #require(lines().compactMap { $0.firstMatch(of: /^requests +([0-9,]+)/) }.first)
         #expect(requests.1 == "12,354")
         let failures = try #require(
-            lines().compactMap { $0.firstMatch(of: /failures seen by clients .*[^0-9]([0-9]+) not answered/) }.first
+            lines().compactMap { $0.firstMatch(of: /failures seen by clients .*[^0-9]([0-9]+) got no response/) }.first
         )
         #expect(failures.1 == "2")
     }
 
-    @Test("what was cut off by the kill is told apart from failures")
+    @Test("requests lost to the kill are not counted as failures")
     func cut() throws {
         let failures = try #require(lines().first { $0.hasPrefix("failures seen by clients") })
-        #expect(failures.contains("7 (5 answered 5xx, 2 not answered)"))
+        #expect(failures.contains("7 (5 got 5xx, 2 got no response)"))
         let cut = try #require(lines().first { $0.hasPrefix("cut off by kill -9") })
         #expect(cut.contains("  7 (on purpose"))
     }
 
-    @Test("both sides of the comparison are told with their seconds")
+    @Test("the comparison shows both runs with their durations")
     func sides() {
         #expect(
             Self.comparison.lines == [
-                "400 REQUESTS A SECOND    SECONDS  ANSWERS  MAX/MEAN IN FLIGHT      P50       P99",
-                "with the cluster's view      5.0    2,000                1.05  45.0 ms  180.4 ms",
-                "each node by itself          5.0    1,990                   -  50.0 ms  412.0 ms",
+                "400 REQUESTS A SECOND  SECONDS  RESPONSES  MAX/MEAN IN FLIGHT      P50       P99",
+                "clustered nodes            5.0      2,000                1.05  45.0 ms  180.4 ms",
+                "standalone nodes           5.0      1,990                   -  50.0 ms  412.0 ms",
             ]
         )
         #expect(lines().suffix(3) == Self.comparison.lines[...])
     }
 
-    @Test("what there was no time for is said")
+    @Test("omitted scenarios are listed")
     func omitted() {
         let lines = lines(comparison: nil, omitted: [.kill, .comparison])
         #expect(lines.contains { $0.hasPrefix("no comparison") })
         #expect(
             lines.last == "left out, since --seconds is too short: kill -9 of a node; "
-                + "the comparison with nodes that are no cluster"
+                + "the comparison with standalone nodes"
         )
     }
 
@@ -72,7 +72,7 @@ struct DemoSummaryTests {
     func numbers() {
         #expect(DemoNumbers.whole(.microseconds(1_068_400)) == "1,068 ms")
         #expect(DemoNumbers.seconds(.milliseconds(1_460)) == "1.5 s")
-        #expect(DemoNumbers.outcome(.milliseconds(68), "true on all three") == "true on all three after 68 ms")
-        #expect(DemoNumbers.outcome(nil, "true on all three") == "not true on all three in time")
+        #expect(DemoNumbers.outcome(.milliseconds(68), "applied on all three") == "applied on all three after 68 ms")
+        #expect(DemoNumbers.outcome(nil, "applied on all three") == "not applied on all three in time")
     }
 }

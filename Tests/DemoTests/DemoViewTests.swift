@@ -5,7 +5,7 @@ import Testing
 
 @testable import Demo
 
-@Suite("The demo's picture")
+@Suite("The demo's live view")
 struct DemoViewTests {
     private static let start = ContinuousClock.now
 
@@ -35,7 +35,7 @@ struct DemoViewTests {
         )
     }
 
-    /// The second of three nodes is not there; it was given up.
+    /// A snapshot in which the second of three nodes is dead.
     private func moment(after time: Duration, requests: Int, failures: Int = 0) -> DemoView.Moment {
         var line = BackendLine()
         line.requests = requests
@@ -68,7 +68,7 @@ struct DemoViewTests {
 
     private func words(_ line: ScreenLine) -> [String] { line.text.split(separator: " ").map(String.init) }
 
-    @Test("members are shown with their state and what they have in flight")
+    @Test("members are shown with their state and in-flight count")
     func members() throws {
         let lines = lines(moment(after: .seconds(1), requests: 300), before: moment(after: .zero, requests: 100))
         #expect(words(try line(lines, "node-1")) == ["node-1", "alive", "yes", "7", "200"])
@@ -87,20 +87,20 @@ struct DemoViewTests {
         #expect(words(try line(lines, "BACKEND")).contains("CLUSTER"))
     }
 
-    @Test("without an earlier moment there are no rates")
+    @Test("the first snapshot has no rates")
     func firstMoment() throws {
         let lines = lines(moment(after: .zero, requests: 300))
         #expect(words(try line(lines, "node-1")).last == "-")
         #expect(words(try line(lines, "steady")).last == "-")
     }
 
-    @Test("failures stand out, what was cut off on purpose does not")
+    @Test("failures are highlighted, and requests lost to the kill are not")
     func failures() throws {
         #expect(try line(lines(moment(after: .zero, requests: 1)), "failures").style == .plain)
         #expect(try line(lines(moment(after: .zero, requests: 1, failures: 1)), "failures").style == .alarm)
     }
 
-    @Test("the end of the story is shown, and the view fits a terminal of 24 lines and 100 columns")
+    @Test("the latest events are shown, and the view fits 24 rows and 100 columns")
     func story() {
         let lines = lines(moment(after: .zero, requests: 300), story: (1...40).map { "line \($0)" })
         #expect(lines.last?.text == "line 40")
@@ -111,7 +111,7 @@ struct DemoViewTests {
         #expect(lines.count + 2 <= 24)
     }
 
-    @Test("a split is told as a percentage, and as it is when it is of few")
+    @Test("a split is shown as a percentage, or as counts for few requests")
     func split() {
         let split = RequestSplit(
             from: [["steady": 10, "slow": 10], ["steady": 0, "slow": 0], ["steady": 500, "slow": 0]],

@@ -25,17 +25,17 @@ struct EvennessTests {
         #expect(try #require(evenness([[2, 8], [1, 4]], weights: [2, 1])) == 1)
     }
 
-    @Test("all on one of four is four times the mean")
+    @Test("all load on one of four backends gives a ratio of 4")
     func uneven() throws {
         #expect(try #require(evenness([[8], [0], [0], [0]], weights: [1, 1, 1, 1])) == 4)
     }
 
-    @Test("moments count alike: 1 and 2 make 1.5")
+    @Test("the ratio is averaged over ticks")
     func mean() throws {
         #expect(try #require(evenness([[3, 4], [3, 0]], weights: [1, 1])) == 1.5)
     }
 
-    @Test("moments without load, out of the window or that not all told of do not count")
+    @Test("idle, incomplete and out-of-window ticks are ignored")
     func ignored() throws {
         var evenness = Evenness(weights: [1, 1], moments: 100...200)
         #expect(evenness.maxOverMean == nil)
@@ -47,7 +47,7 @@ struct EvennessTests {
         #expect(try #require(evenness.maxOverMean) == 1)
     }
 
-    @Test("what a backend says of itself survives its line")
+    @Test("a backend report round-trips through its line format")
     func line() throws {
         var line = BackendLine()
         line.requests = 12
@@ -58,14 +58,14 @@ struct EvennessTests {
     }
 
     @Test(
-        "what is no line of a backend is none",
+        "a malformed report parses as nil",
         arguments: ["", "1", "a 1", "1 2 3", "1 2 3:", "1 2 3:4:5", "1 2 x:1"]
     )
     func noLine(text: String) {
         #expect(BackendLine(line: text) == nil)
     }
 
-    @Test("moments are pieces of 10 ms of a clock that all processes share")
+    @Test("ticks are 10 ms intervals of the shared clock")
     func moments() {
         #expect(BackendLine.moment(at: .uptimeNanoseconds(0)) == 0)
         #expect(BackendLine.moment(at: .uptimeNanoseconds(9_999_999)) == 0)

@@ -2,9 +2,9 @@ import Testing
 
 @testable import Demo
 
-@Suite("What the demo's clients see")
+@Suite("Demo load statistics")
 struct LoadStatisticsTests {
-    @Test("answers are counted by class and by node")
+    @Test("responses are counted by status class and node")
     func answers() {
         var statistics = LoadStatistics(nodes: 3)
         for (status, node) in [(200, 0), (204, 2), (503, 2)] {
@@ -15,7 +15,7 @@ struct LoadStatisticsTests {
         #expect(statistics.current.answered == 3 && statistics.current.failures == 1)
     }
 
-    @Test("what was cut off on purpose is no failure, what was lost otherwise is")
+    @Test("lost requests are failures unless the demo killed their node")
     func lost() {
         var statistics = LoadStatistics(nodes: 1)
         statistics.recordLost(onPurpose: true)
@@ -24,7 +24,7 @@ struct LoadStatisticsTests {
         #expect(statistics.current.cut == 2 && statistics.current.broken == 1 && statistics.current.failures == 1)
     }
 
-    @Test("a window forgets what was before, the whole does not")
+    @Test("a new window resets its latencies but not the overall ones")
     func window() {
         var statistics = LoadStatistics(nodes: 1)
         for _ in 0..<99 { statistics.recordAnswer(status: 200, node: 0, latency: .milliseconds(100)) }
@@ -36,7 +36,7 @@ struct LoadStatisticsTests {
         #expect((100_000...106_250).contains(report.p50))
     }
 
-    @Test("a report survives its line")
+    @Test("results round-trip through their line format")
     func line() {
         var statistics = LoadStatistics(nodes: 2)
         statistics.recordAnswer(status: 200, node: 1, latency: .seconds(2))

@@ -2,7 +2,7 @@ import Testing
 
 @testable import Demo
 
-@Suite("Where the demo's clients go")
+@Suite("Demo load targets")
 struct LoadTargetsTests {
     private struct Counter: RandomNumberGenerator {
         var state: UInt64 = 7
@@ -24,7 +24,7 @@ struct LoadTargetsTests {
         return counts
     }
 
-    @Test("each node is tried first by its share of the clients, and all in the end")
+    @Test("the first node is chosen by share, and all are eventually tried")
     func shares() {
         let targets = LoadTargets(shares: [80, 15, 5])
         let counts = firsts(targets, now: .zero)
@@ -47,7 +47,7 @@ struct LoadTargetsTests {
         #expect(firsts(targets, now: .seconds(1) + LoadTargets.avoidance)[0] > 0)
     }
 
-    @Test("a killed node counts as killed until it is back, as another process")
+    @Test("a node counts as killed until it restarts with a new generation")
     func killed() {
         var targets = LoadTargets(shares: [80, 20])
         targets.follow(.ports([1_001, 1_002]))
@@ -60,7 +60,7 @@ struct LoadTargetsTests {
         #expect(targets.targets[1].port == 1_002)
     }
 
-    @Test("orders about nodes that do not exist change nothing")
+    @Test("commands for unknown nodes are ignored")
     func unknown() {
         var targets = LoadTargets(shares: [1, 1])
         let before = targets.targets
@@ -70,7 +70,7 @@ struct LoadTargetsTests {
     }
 
     @Test(
-        "orders survive their line",
+        "commands round-trip through their line format",
         arguments: [.ports([1, 65_535]), .kill(2), .back(1, port: 80), .rate(400), .window, .end] as [LoadOrder]
     )
     func orders(order: LoadOrder) {
@@ -78,7 +78,7 @@ struct LoadTargetsTests {
     }
 
     @Test(
-        "what is no order is none",
+        "a malformed command parses as nil",
         arguments: ["", "ports", "ports 0", "ports 65536", "kill", "kill -1", "back 1", "rate 0", "window 1", "go"]
     )
     func noOrder(text: String) {

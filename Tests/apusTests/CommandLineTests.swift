@@ -4,10 +4,10 @@ import Testing
 
 @testable import apus
 
-@Suite("What commands take")
+@Suite("Command line parsing")
 struct CommandLineTests {
     @Test(
-        "a backend is named with its pool",
+        "POOL/BACKEND is parsed",
         arguments: [
             ("api/one", "api", "one"), ("api/10.0.0.1:80", "api", "10.0.0.1:80"),
             ("api/unix:/run/app.sock", "api", "unix:/run/app.sock"),
@@ -19,13 +19,13 @@ struct CommandLineTests {
         #expect(target.description == text)
     }
 
-    @Test("what names no backend is refused", arguments: ["", "api", "/one", "api/"])
+    @Test("an incomplete POOL/BACKEND is rejected", arguments: ["", "api", "/one", "api/"])
     func noTarget(text: String) {
         #expect(BackendTarget(argument: text) == nil)
     }
 
     @Test(
-        "good command lines",
+        "valid command lines parse",
         arguments: [
             ["drain", "api/one"], ["drain", "api/one", "--wait", "--timeout", "5m", "--expires", "1h"],
             ["backend", "add", "web", "10.0.1.10:8000"], ["backend", "list", "--json"],
@@ -50,7 +50,20 @@ struct CommandLineTests {
         _ = try Apus.parseAsRoot(arguments)
     }
 
-    @Test("the address of a node goes with a command below another", arguments: [1, 2, 3])
+    @Test("older command names are aliases of the current ones")
+    func aliases() throws {
+        for name in ["dashboard", "page"] {
+            let command = try Apus.parseAsRoot([name]) as? PageCommand
+            #expect(command != nil, "\(name)")
+        }
+        for (name, removal) in [("overrides", "remove"), ("decisions", "take-back")] {
+            let list = try Apus.parseAsRoot([name]) as? DecisionsCommand.List
+            let remove = try Apus.parseAsRoot([name, removal, "api/one"]) as? DecisionsCommand.TakeBack
+            #expect(list != nil && remove != nil, "\(name)")
+        }
+    }
+
+    @Test("--admin is accepted at any position around a subcommand", arguments: [1, 2, 3])
     func addressBelow(position: Int) throws {
         var arguments = ["members", "forget", "lb-1"]
         arguments.insert(contentsOf: ["--admin", "127.0.0.1:9902"], at: position)
@@ -59,7 +72,7 @@ struct CommandLineTests {
     }
 
     @Test(
-        "a check may be asked for as with nginx and HAProxy",
+        "nginx-style and HAProxy-style check flags become apus check",
         arguments: [
             (["-t"], ["check"]), (["-t", "-c", "a.yaml"], ["check", "a.yaml"]),
             (["-tc", "a.yaml"], ["check", "a.yaml"]),
@@ -72,7 +85,7 @@ struct CommandLineTests {
     }
 
     @Test(
-        "all else stays as it is written",
+        "other arguments are left unchanged",
         arguments: [
             [], ["-f", "a.yaml"], ["--help"], ["-h"], ["run", "-c", "a.yaml"], ["-c", "a", "b"], ["-t", "-x"],
         ]
@@ -82,7 +95,7 @@ struct CommandLineTests {
     }
 
     @Test(
-        "wrong command lines end with 64",
+        "invalid command lines exit with 64",
         arguments: [
             ["drain"], ["drain", "api"], ["drain", "api/one", "--timeout", "5m"],
             ["drain", "api/one", "--wait", "--timeout", "5"], ["drain", "api/one", "--expires", "0s"],

@@ -7,9 +7,9 @@ import Testing
 
 @testable import apus
 
-@Suite("The configuration file with what it takes from the host")
+@Suite("Loading the configuration file from the host")
 struct ConfigurationFileTests {
-    /// Loads `apus.yaml` of a folder after writing files there.
+    /// Writes files to a directory and loads its `apus.yaml`.
     private func load(_ files: [String: String], in folder: borrowing PrivateDirectory) throws -> Configuration {
         for (name, text) in files {
             try text.write(toFile: "\(folder.path)/\(name)", atomically: false, encoding: .utf8)
@@ -26,7 +26,7 @@ struct ConfigurationFileTests {
 
     private static func pool(_ name: String) -> String { "pools: {\(name): {backends: \"10.0.0.1:80\"}}\n" }
 
-    @Test("included files are found beside it in their order, and read anew each time")
+    @Test("includes are resolved relative to the file, in order, and reread on each load")
     func includes() throws {
         let folder = try Self.folder()
         let files = [
@@ -41,7 +41,7 @@ struct ConfigurationFileTests {
         #expect(grown.pools.map(\.name) == ["a", "c", "d"])
     }
 
-    @Test("a file under two names is one file")
+    @Test("a symlink and its target count as one file")
     func links() throws {
         let folder = try Self.folder()
         let isLinked = symlink("apus.yaml", "\(folder.path)/part-1.yaml") == 0
@@ -57,7 +57,7 @@ struct ConfigurationFileTests {
     }
 
     @Test(
-        "another program's file is told, and what reads it",
+        "another proxy's configuration is detected, and apus import is suggested",
         arguments: [
             ("events {}\nhttp { server { listen 80; } }\n", "nginx"), ("frontend web\n  bind :80\n", "haproxy"),
             ("static_resources:\n  listeners: []\n", "envoy"), ("listeners\n  web: {address: \"[::]:80\"}\n", nil),
@@ -76,7 +76,7 @@ struct ConfigurationFileTests {
         }
     }
 
-    @Test("texts come from files beside it and from the environment")
+    @Test("values are interpolated from files and environment variables")
     func texts() throws {
         let folder = try Self.folder()
         let route = "{pool: a, request_headers: {set: {x-a: \"${file:token}\", x-b: \"${env:PATH}\"}}}"
@@ -87,7 +87,7 @@ struct ConfigurationFileTests {
         #expect(headers.set.map(\.value) == ["secret", String(cString: path)])
     }
 
-    @Test("a pipe that nobody writes to is an error, and holds nobody up")
+    @Test("a FIFO without a writer is an error and does not block")
     func pipeWithoutWriter() throws {
         let folder = try Self.folder()
         let isMade = mkfifo("\(folder.path)/part-1.yaml", 0o600) == 0
@@ -100,7 +100,7 @@ struct ConfigurationFileTests {
         }
     }
 
-    @Test("a directory is no configuration, and the error names a file in it")
+    @Test("a directory is rejected, and the error suggests a file in it")
     func directory() throws {
         let folder = try Self.folder()
         let path = folder.path

@@ -3,7 +3,7 @@ import Testing
 
 @testable import apus
 
-@Suite("What a drained backend is waited for")
+@Suite("Drain progress messages")
 struct DrainProgressTests {
     private func text(inFlight: Int, keepsSessions: Bool = false, sessions: Int? = nil, end: Int? = nil) -> String {
         var backend = BackendReport()
@@ -12,7 +12,7 @@ struct DrainProgressTests {
         return DrainProgress(backend, sessions: sessions).text(now: 1_000_000)
     }
 
-    @Test("how many, and until when")
+    @Test("the message has the count and the deadline")
     func words() {
         #expect(self.text(inFlight: 1) == "waiting for 1 request or session")
         let limited = self.text(inFlight: 12, end: 1_000_075)
@@ -31,7 +31,7 @@ struct DrainProgressTests {
         #expect(sticky.hasSuffix("(in 5m)") || sticky.hasSuffix("(in 5m 0s)"))
     }
 
-    @Test("where nothing is left there is nothing to say")
+    @Test("an idle backend without sessions is not waited for")
     func idle() {
         var backend = BackendReport()
         #expect(!DrainProgress(backend).isWaiting)

@@ -18,21 +18,21 @@ struct DrainWaitTests {
         #expect(wait.saw(backend(.draining, cluster: 3), now: .zero) == .waiting(inFlight: 3))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1)) == .waiting(inFlight: 0))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(1.9)) == .waiting(inFlight: 0))
-        // A node that heard of the drain late.
+        // A node learned of the drain late.
         #expect(wait.saw(backend(.draining, cluster: 1), now: .seconds(1.95)) == .waiting(inFlight: 1))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(2)) == .waiting(inFlight: 0))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(2.9)) == .waiting(inFlight: 0))
         #expect(wait.saw(backend(.draining, cluster: 0), now: .seconds(3)) == .idle)
     }
 
-    @Test("the node's own count is believed, whatever the cluster's says")
+    @Test("the local count applies even if the cluster count is zero")
     func ownCount() {
         var wait = DrainWait()
         #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .zero) == .waiting(inFlight: 2))
         #expect(wait.saw(backend(.draining, local: 2, cluster: 0), now: .seconds(9)) == .waiting(inFlight: 2))
     }
 
-    @Test("a backend that keeps its sessions is not idle, whatever is in flight")
+    @Test("a backend with sticky sessions is never idle")
     func sessions() {
         var wait = DrainWait()
         var kept = backend(.draining, cluster: 0)
@@ -44,7 +44,7 @@ struct DrainWaitTests {
         #expect(wait.saw(kept, now: .seconds(11)) == .idle)
     }
 
-    @Test("a member that is out of reach, or may be, keeps the wait from ending well")
+    @Test("an unreachable or suspected member prevents success")
     func unheard() {
         let gone = Unheard([.fixture("a", isOwn: true), .fixture("z", .dead, gone: 5)], .fixture())
         let suspected = Unheard([.fixture("a", isOwn: true), .fixture("z", .suspect)], .fixture())
@@ -52,18 +52,18 @@ struct DrainWaitTests {
         var wait = DrainWait()
         let idle = backend(.draining, cluster: 0)
         #expect(wait.saw(idle, unheard: whole, now: .zero) == .waiting(inFlight: 0))
-        // It dies while the command waits.
+        // The member dies while the command waits.
         #expect(wait.saw(idle, unheard: suspected, now: .seconds(1)) == .waiting(inFlight: 0))
         #expect(wait.saw(idle, unheard: suspected, now: .seconds(5)) == .waiting(inFlight: 0))
         #expect(wait.saw(idle, unheard: gone, now: .seconds(6)) == .waiting(inFlight: 0))
         #expect(wait.saw(idle, unheard: gone, now: .seconds(7)) == .unheard(gone.failure ?? ""))
-        // It comes back, and has yet to hear of the drain.
+        // The member returns, and has yet to learn of the drain.
         #expect(wait.saw(idle, unheard: whole, now: .seconds(8)) == .waiting(inFlight: 0))
         #expect(wait.saw(idle, unheard: whole, now: .seconds(10)) == .waiting(inFlight: 0))
         #expect(wait.saw(idle, unheard: whole, now: .seconds(11)) == .idle)
     }
 
-    @Test("a backend that is gone, or used again, is not waited for")
+    @Test("waiting ends if the backend is removed or undrained")
     func ends() {
         var wait = DrainWait()
         #expect(wait.saw(nil, now: .zero) == .ended("is gone from the configuration"))

@@ -6,10 +6,10 @@ import Testing
 @testable import Demo
 @testable import apus
 
-/// Lines that processes of the demo send one another, and files of systemd's units.
-@Suite("Lines of other processes and files at random")
+/// Fuzzes the demo's line protocols and the parsing of systemd unit files.
+@Suite("Line parser fuzz tests")
 struct LineTrials {
-    @Test("a line of the demo is read as it was written, and changed ones are survived")
+    @Test("demo lines round-trip, and mutated lines do not crash")
     func demo() async throws {
         try await tryInputs(1_000) { maker in
             var report = BackendLine()
@@ -34,7 +34,7 @@ struct LineTrials {
         }
     }
 
-    @Test("of a unit's file, whatever it holds, addresses are told that can be bound")
+    @Test("any unit file yields only valid addresses")
     func units() async throws {
         var template = Array("/tmp/apus-units-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)

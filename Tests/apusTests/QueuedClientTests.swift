@@ -6,7 +6,7 @@ import Testing
 
 @Suite("Clients of a host whose instances cannot start")
 struct QueuedClientTests {
-    /// A socket that listens at a port of the kernel's choice, and the port.
+    /// Returns a socket listening on an ephemeral port, and its address.
     private func listener() throws -> (socket: CInt, address: sockaddr_in) {
         let listener = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
@@ -22,7 +22,7 @@ struct QueuedClientTests {
         return (listener, address)
     }
 
-    /// A connection that has sent a text.
+    /// Connects and sends a string.
     private func client(_ address: sockaddr_in, saying text: String) throws -> CInt {
         let client = socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
         var address = address
@@ -35,7 +35,7 @@ struct QueuedClientTests {
         return client
     }
 
-    /// All that a connection brings until it is closed.
+    /// Reads from a connection until it closes.
     private func answer(to client: CInt) -> String {
         defer { close(client) }
         var (answer, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 4_096))
@@ -43,7 +43,7 @@ struct QueuedClientTests {
         return String(decoding: answer, as: UTF8.self)
     }
 
-    @Test("those that speak HTTP get 503, and all others see their connections closed")
+    @Test("HTTP clients get 503, and other clients are disconnected")
     func refused() throws {
         let (listener, address) = try self.listener()
         let silent = try self.client(address, saying: "")
@@ -58,7 +58,7 @@ struct QueuedClientTests {
         #expect(self.answer(to: silent).isEmpty)
     }
 
-    @Test("a node whose configuration is refused answers them before it ends")
+    @Test("a node with an invalid configuration responds to queued clients before it exits")
     func refusedConfiguration() throws {
         let (listener, address) = try self.listener()
         let web = try self.client(address, saying: "GET / HTTP/1.1\r\n\r\n")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import apus
 
-@Suite("What systemd's units say of the instances")
+@Suite("Reading systemd units")
 struct SocketUnitTests {
     private func write(_ text: String, to path: String) throws {
         let file = try #require(fopen(path, "w"))
@@ -13,7 +13,7 @@ struct SocketUnitTests {
         fclose(file)
     }
 
-    @Test("sockets are known by name, with what a drop-in changes, and instances by what is enabled")
+    @Test("sockets are found by name with drop-ins applied, and instances by their enabled units")
     func units() throws {
         var template = Array("/tmp/apus-units-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)

@@ -19,7 +19,7 @@ struct TokenOptionTests {
         try body(path)
     }
 
-    @Test("is the first of the file that was named, for whatever node")
+    @Test("an explicit file's first token is sent to any node")
     func named() throws {
         try withFile("one\ntwo\n") { path in
             let option = try TokenOption.parse(["--token-file", path])
@@ -28,13 +28,13 @@ struct TokenOptionTests {
         }
     }
 
-    @Test("a named file that cannot be used is an error")
+    @Test("an unreadable explicit file is an error")
     func missing() throws {
         let option = try TokenOption.parse(["--token-file", "/nonexistent"])
         #expect(throws: TokenFile.Fault.self) { try option.token(for: .ip("127.0.0.1", port: 9901)) }
     }
 
-    @Test("a node elsewhere gets none that was not meant for it")
+    @Test("the default token is not sent to a remote node")
     func elsewhere() throws {
         #expect(try TokenOption.parse([]).token(for: .ip("10.0.0.5", port: 9901)) == nil)
     }

@@ -45,7 +45,7 @@ struct TopViewTests {
         return overview
     }
 
-    @Test("a cluster: its nodes, and each pool with its backends")
+    @Test("a cluster view lists nodes, pools and backends")
     func cluster() {
         let members = [
             member("lb-1", .alive, inFlight: 4, rate: 99.6), member("lb-2", .suspect, inFlight: 6, rate: 50),
@@ -56,7 +56,7 @@ struct TopViewTests {
         #expect(
             lines.map(\.text) == [
                 "blue, 2 of 3 nodes: 1235 requests/s, 1.0% failed",
-                "lb-2 does not answer: its numbers are missing",
+                "lb-2 is not responding: statistics missing",
                 "",
                 "NODE                             STATE               REQ/S               FLIGHT",
                 "lb-1 *  a                        ready                 100                    4",
@@ -79,7 +79,7 @@ struct TopViewTests {
         )
     }
 
-    @Test("nothing is cut off: what is too long for its column has a line of its own", arguments: [80, 132])
+    @Test("long values wrap instead of being truncated", arguments: [80, 132])
     func long(columns: Int) {
         let name = "app-7d9f8b6c5d-x2x9z.default.svc.cluster.example.com:8000"
         let busy = Tally(requestsPerSecond: 9_999_999, failuresPerSecond: 9_999_999, inFlight: 65_535, slowest: 60)
@@ -93,26 +93,26 @@ struct TopViewTests {
         }
     }
 
-    @Test("a node alone shows itself by its name")
+    @Test("a standalone node is shown by name")
     func alone() {
         let lines = TopView(overview([backend("one", .up)])).lines.map(\.text)
         #expect(lines.first == "lb-1: 1235 requests/s, 1.0% failed")
         #expect(!lines.contains { $0.hasPrefix("NODE") })
     }
 
-    @Test("names from elsewhere give the terminal no orders")
+    @Test("control characters in names are escaped")
     func controls() {
         let lines = TopView(overview([backend("\u{1B}[2Jx", .up)])).lines.map(\.text)
         #expect(lines.contains { $0.hasPrefix(#"  \u{1b}[2Jx"#) })
     }
 
-    @Test("no line of a screen gives the terminal orders")
+    @Test("control characters in screen lines are escaped")
     func screenLines() {
         let line = ScreenLine(text: "lb-2\u{1B}[2J\n does not answer", style: .alarm)
         #expect(line.colored == "\u{1B}[31m" + #"lb-2\u{1b}[2J\n does not answer"# + "\u{1B}[0m")
     }
 
-    @Test("what does not fit is counted")
+    @Test("lines that do not fit are counted")
     func fits() {
         let lines = (1...10).map { ScreenLine(text: "line \($0)", style: .alarm) }
         #expect(ScreenLine.fitted(lines, rows: 10, columns: 80) == lines)

@@ -4,9 +4,9 @@ import NIOCore
 import Statistics
 
 extension Demo {
-    /// Requests a second while there is a comparison: about three quarters of what the backends can serve.
+    /// The request rate during the comparison, about three quarters of the backends' capacity.
     private static let comparisonRate = 400
-    /// Time for counts and queues to become what they will be.
+    /// The time for counts and queues to reach a steady state.
     private static let settling = Duration.milliseconds(300)
 
     /// Measures the cluster under load, and then the same nodes without a cluster under the same load.
@@ -16,7 +16,7 @@ extension Demo {
         for node in loners { try node.start(places, cluster: nil) }
         try order(.rate(Self.comparisonRate))
         for node in loners { try awaitReady(node) }
-        // Backends that failed a moment ago must be back on all nodes, or the two would not be alike.
+        // Recently failed backends must be up on all nodes, or the two runs would not be comparable.
         _ = try wait(atMost: .seconds(4)) {
             (self.nodes + self.loners).allSatisfy { ($0.backends() ?? []).allSatisfy { $0.state == .up } }
         }
@@ -57,7 +57,7 @@ extension Demo {
         try order(.ports(nodes.map(\.port)))
         try order(.rate(Self.rate))
         say("moody")
-        // What was sent to them must be answered first.
+        // Let requests to the standalone nodes complete first.
         try hold(until: .now + .seconds(1))
         for node in loners {
             guard let process = node.process else { continue }

@@ -2,7 +2,7 @@ import Control
 import Statistics
 
 extension Demo {
-    /// Drains a backend through one node, and takes that back through another.
+    /// Drains a backend through one node and undrains it through another.
     func playDrain(until due: ContinuousClock.Instant) throws {
         let kind = DemoBackendKind.slow
         let (drainer, undrainer) = (nodes[1], nodes[0])
@@ -12,8 +12,8 @@ extension Demo {
         try command(.drain(true), kind, at: drainer)
         let took = try waitForAll { $0.state == .draining && $0.name == kind.rawValue }
         story.tell(
-            "drain of \(target) asked from \(drainer.name), \(inFlight) in flight there: "
-                + DemoNumbers.outcome(took, "true on all three")
+            "drain of \(target) requested via \(drainer.name), \(inFlight) in flight there: "
+                + DemoNumbers.outcome(took, "applied on all three")
         )
         let idle = try wait(atMost: .seconds(5)) { self.inFlight(at: kind) == 0 }
         if idle == nil {
@@ -25,11 +25,11 @@ extension Demo {
         try hold(until: due - max(.zero, due - began) * 0.3)
         try command(.drain(false), kind, at: undrainer)
         let undone = try waitForAll { $0.state == .up && $0.name == kind.rawValue }
-        story.tell("  undrain asked from \(undrainer.name): \(DemoNumbers.outcome(undone, "true on all three"))")
+        story.tell("  undrain requested via \(undrainer.name): \(DemoNumbers.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 
-    /// Requests that all nodes together have in flight at a backend, each node's own count.
+    /// The sum of all nodes' local in-flight counts for a backend.
     private func inFlight(at kind: DemoBackendKind) -> Int {
         nodes.reduce(0) { sum, node in
             sum + ((node.backends() ?? []).first { $0.name == kind.rawValue }?.inFlight.local ?? 0)

@@ -2,7 +2,7 @@ import Control
 import Statistics
 
 extension Demo {
-    /// Kills the node with the most clients, watches what the others make of it, and starts it again.
+    /// Kills the busiest node, shows how the others react, and restarts it.
     func playKill(until due: ContinuousClock.Instant) throws {
         let began = ContinuousClock.now
         let node = nodes[0]
@@ -18,15 +18,15 @@ extension Demo {
         let watchers = others.map(\.name).joined(separator: " and ")
         if try waitForState(of: node, among: others, atMost: .seconds(5), where: { $0 != .alive }) {
             let took = DemoNumbers.whole(ContinuousClock.now - killed)
-            story.tell("  \(watchers) suspect it after \(took); its clients are with them")
+            story.tell("  \(watchers) suspect it after \(took); its clients failed over to them")
         }
         if try waitForState(of: node, among: others, atMost: .seconds(10), where: { $0 == .dead }) {
-            story.tell("  they hold it dead after \(DemoNumbers.whole(ContinuousClock.now - killed))")
+            story.tell("  they declare it dead after \(DemoNumbers.whole(ContinuousClock.now - killed))")
             tellCounts(of: others)
         } else {
-            story.tell("  they did not give it up within 10 s")
+            story.tell("  they did not declare it dead within 10 s")
         }
-        // Its clients' requests at that time; what came later went to others.
+        // Only requests in flight at the kill were lost. Later ones went to other nodes.
         let cut = (load?.report.cut ?? 0) - cutBefore
         story.tell("  \(cut) requests were cut off with it; all later ones went to the others")
         try hold(until: began + max(.zero, due - began) * 0.75)
@@ -63,13 +63,13 @@ extension Demo {
         return false
     }
 
-    /// Shows that the dead node's counts are gone: what others count for the cluster is what they have themselves.
+    /// Shows that the dead node's load is no longer counted: the cluster total equals the survivors' local counts.
     private func tellCounts(of others: [DemoNode]) {
         let reports = others.map { $0.backends() ?? [] }
         let own = reports.map { $0.reduce(0) { $0 + $1.inFlight.local } }
         let counted = reports.map { $0.reduce(0) { $0 + $1.inFlight.cluster } }
         let text = zip(others, counted).map { "\($0.name) counts \($1)" }.joined(separator: ", ")
         let sum = own.reduce(0, +)
-        story.tell("  its counts are gone: in flight in the cluster \(text); the two have \(sum) themselves")
+        story.tell("  its load no longer counts: in flight cluster-wide, \(text); the two have \(sum) themselves")
     }
 }

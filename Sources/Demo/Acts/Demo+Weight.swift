@@ -2,7 +2,7 @@ import Control
 import Statistics
 
 extension Demo {
-    /// Changes a backend's weight through the node with the fewest clients; shows the split that follows on all.
+    /// Changes a backend's weight through the least busy node, and shows the resulting split on all nodes.
     func playWeight(until due: ContinuousClock.Instant) throws {
         let kind = DemoBackendKind.steady
         let weight = kind.weight * 4
@@ -16,8 +16,8 @@ extension Demo {
         try command(.weight(weight), kind, at: node)
         let took = try waitForAll { $0.weight == weight && $0.name == kind.rawValue }
         story.tell(
-            "weight of \(target) \(kind.weight) -> \(weight) asked from \(node.name): "
-                + DemoNumbers.outcome(took, "true on all three")
+            "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
+                + DemoNumbers.outcome(took, "applied on all three")
         )
         let second = requestsByNode()
         try hold(until: due - length * 0.1)
@@ -28,18 +28,18 @@ extension Demo {
         )
         try command(.weight(nil), kind, at: node)
         let undone = try waitForAll { $0.weight == kind.weight && $0.name == kind.rawValue }
-        story.tell("  back to \(kind.weight): \(DemoNumbers.outcome(undone, "true on all three"))")
+        story.tell("  back to \(kind.weight): \(DemoNumbers.outcome(undone, "applied on all three"))")
         try hold(until: due)
     }
 
-    /// Requests that each node has given each backend by now.
+    /// The number of requests that each node has sent to each backend so far.
     private func requestsByNode() -> [[String: Int]] {
         nodes.map { node in
             Dictionary((node.backends() ?? []).map { ($0.name, $0.counts.requests) }, uniquingKeysWith: { $1 })
         }
     }
 
-    /// Gives a node an operator's command about a backend.
+    /// Sends a backend command to a node.
     func command(_ change: BackendCommand.Change, _ kind: DemoBackendKind, at node: DemoNode) throws {
         let command = BackendCommand(pool: DemoConfiguration.pool, backend: kind.rawValue, change: change)
         do {
@@ -49,7 +49,7 @@ extension Demo {
         }
     }
 
-    /// How long it takes until every node says of some backend that it is as wanted.
+    /// Waits until every node reports a matching backend, and returns the elapsed time.
     func waitForAll(_ isAsWanted: (BackendReport) -> Bool) throws -> Duration? {
         try wait(atMost: .seconds(2)) {
             self.nodes.allSatisfy { ($0.backends() ?? []).contains(where: isAsWanted) }

@@ -1,9 +1,9 @@
-/// How nodes split their requests over backends in a while.
+/// How each node distributed its requests over the backends during an interval.
 struct RequestSplit {
-    /// Fewer requests than this are told as they are: their percentage says little.
+    /// Below this number of requests, counts are shown instead of percentages.
     private static let countForPercent = 20
 
-    /// Requests given in that while, by node and backend.
+    /// The requests in the interval, by node and backend.
     let counts: [[String: Int]]
 
     /// The difference between two readings; a node that was restarted counts from its restart.
@@ -18,7 +18,7 @@ struct RequestSplit {
         }
     }
 
-    /// A backend's part of each node's requests.
+    /// Formats a backend's share of each node's requests.
     func text(of kind: DemoBackendKind, by nodes: [String]) -> String {
         zip(nodes, counts).map { name, counts in
             let total = counts.values.reduce(0, +)

@@ -1,18 +1,19 @@
 import NIOCore
 
-/// What a backend has in flight at moments that all backends share, as a line on its standard output.
+/// A demo backend's counters and in-flight samples, printed as one line on its stdout.
 struct BackendLine: Equatable {
-    /// Time between two moments: all processes share the system's clock, which is cut into these pieces.
+    /// The sampling interval.
+    ///
+    /// All processes share the system clock, so their ticks align.
     static let interval = TimeAmount.milliseconds(10)
 
-    /// Requests since it started.
+    /// The number of requests since startup.
     var requests = 0
-    /// Requests that it hung up on.
+    /// The number of requests dropped without a response.
     var failures = 0
-    /// What it had in flight at numbered moments.
     var samples: [Sample] = []
 
-    /// Requests in flight at a moment.
+    /// The number of requests in flight at one tick.
     struct Sample: Equatable {
         var moment: Int
         var inFlight: Int
@@ -24,7 +25,7 @@ struct BackendLine: Equatable {
 
     init() {}
 
-    /// Reads a line; nil when it is none.
+    /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
         let words = line.split(separator: " ")
         guard words.count >= 2, let requests = Int(words[0]), let failures = Int(words[1]) else { return nil }

@@ -3,9 +3,9 @@ import NIOPosix
 import Terminal
 
 package enum BackendProcess {
-    /// Prints its port and then what it is doing, and serves until standard input ends.
+    /// Prints the backend's port and periodic reports, and serves until EOF on stdin.
     ///
-    /// The line `calm` on standard input makes it not fail, `moody` takes that back.
+    /// The input line `calm` disables simulated failures, and `moody` enables them again.
     package static func run(_ kind: DemoBackendKind) async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()

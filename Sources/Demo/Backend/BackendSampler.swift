@@ -1,9 +1,10 @@
 import NIOCore
 import Terminal
 
-/// Looks at a backend at each moment that all backends share, and prints what it saw; confined to its event loop.
+/// Samples a backend at each shared tick and prints reports.
+///
+/// Confined to its event loop.
 final class BackendSampler {
-    /// Moments between two lines.
     private static let momentsPerLine = 20
 
     private let behaviour: DemoBehaviour
@@ -15,7 +16,7 @@ final class BackendSampler {
         self.loop = loop
     }
 
-    /// Goes on until the loop ends.
+    /// Samples until the event loop shuts down.
     func start() {
         let next = UInt64(BackendLine.moment(at: .now()) + 1) * UInt64(BackendLine.interval.nanoseconds)
         loop.assumeIsolated().scheduleTask(deadline: .uptimeNanoseconds(next)) {

@@ -1,8 +1,8 @@
-/// A backend of the demo as the demo itself knows it.
+/// The parent process's handle to a demo backend.
 final class DemoBackend {
     let kind: DemoBackendKind
     let process: ChildProcess
-    /// Where it listens; 0 until it has said so.
+    /// The listen port, or 0 until the backend reports it.
     private(set) var port = 0
     private(set) var latest = BackendLine()
     private var reader: LineReader
@@ -17,15 +17,15 @@ final class DemoBackend {
         reader = LineReader(process.output)
     }
 
-    /// Requests it has in flight, as it last reported.
+    /// The last reported number of in-flight requests.
     var inFlight: Int { latest.samples.last?.inFlight ?? 0 }
 
-    /// Reads what it said until it ended.
+    /// Reads the backend's output until EOF.
     func readToEnd() {
         while !reader.isAtEnd { _ = read() }
     }
 
-    /// Reads what it has said; gives the moments it told of.
+    /// Reads the available output and returns the new samples.
     func read() -> [BackendLine.Sample] {
         var samples: [BackendLine.Sample] = []
         for line in reader.lines(timeout: 0) {

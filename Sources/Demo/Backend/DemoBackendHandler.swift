@@ -1,7 +1,7 @@
 import HTTPWire
 import NIOCore
 
-/// Answers GET requests on one connection, one after the other.
+/// Serves GET requests on one connection, one at a time.
 final class DemoBackendHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -43,7 +43,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
         case .incomplete: return
         case .failed: context.close(promise: nil)
         case .complete(let length):
-            // Only what the demo itself sends is served, and that has no bodies.
+            // The demo's requests have no body, so reject any that does.
             guard case .none = parser.request.framing else {
                 context.close(promise: nil)
                 return

@@ -4,7 +4,7 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     case weak
     case flaky
 
-    /// What a person should know about it.
+    /// A short description for display.
     var behaviour: String {
         switch self {
         case .steady: "40 ms, 8 at a time"
@@ -14,9 +14,9 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
         }
     }
 
-    /// Its share of the work relative to the others.
+    /// The backend's load balancing weight.
     var weight: Int { self == .weak ? 1 : 2 }
 
-    /// Requests it should have at a time, at most; nil for any number.
+    /// The concurrency limit, or nil for none.
     var connectionsMax: Int? { self == .weak ? 3 : nil }
 }

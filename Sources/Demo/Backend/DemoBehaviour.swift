@@ -1,23 +1,24 @@
 import NIOCore
 
-/// How one backend of the demo behaves, from when it started; confined to its event loop.
+/// Simulates a demo backend's latency and failures.
+///
+/// Confined to its event loop.
 final class DemoBehaviour {
-    /// What a request leads to.
+    /// The backend's reaction to a request.
     enum Reaction: Equatable {
         case answer(status: Int, after: TimeAmount)
-        /// The connection closed without an answer.
+        /// Close the connection without a response.
         case hangUp
     }
 
     private let kind: DemoBackendKind
     private let start: NIODeadline
     private var queue = WorkQueue(workers: 8)
-    /// Requests that have not ended.
     private(set) var inFlight = 0
     private(set) var requests = 0
-    /// Requests that were not answered.
+    /// The number of requests dropped without a response.
     private(set) var failures = 0
-    /// Whether a backend that fails at times does not do so now.
+    /// Whether the flaky backend's simulated failures are turned off.
     var isCalm = false
 
     init(_ kind: DemoBackendKind, start: NIODeadline) {
@@ -25,12 +26,14 @@ final class DemoBehaviour {
         self.start = start
     }
 
-    /// What a health check leads to.
+    /// Returns the reaction to a health check.
     func healthReaction(now: NIODeadline) -> Reaction {
         .answer(status: isFailing(now) ? 503 : 200, after: .zero)
     }
 
-    /// Begins a request; `luck`, from 0 to 1, is how hard it is.
+    /// Starts a request.
+    ///
+    /// `difficulty`, from 0 to 1, scales its service time.
     func begin(now: NIODeadline, luck: Double) -> Reaction {
         let others = inFlight
         inFlight += 1
@@ -39,13 +42,13 @@ final class DemoBehaviour {
             failures += 1
             return .hangUp
         }
-        // From half the mean to one and a half of it.
+        // Between 0.5 and 1.5 times the mean.
         let factor = 0.5 + luck
         func work(_ milliseconds: Double) -> TimeAmount { .microseconds(Int64(milliseconds * factor * 1_000)) }
         switch kind {
         case .steady, .flaky: return .answer(status: 200, after: queue.wait(for: work(40), now: now))
         case .slow: return .answer(status: 200, after: queue.wait(for: work(80), now: now))
-        // Quadratic: twice the work at a time makes each piece take four times as long.
+        // Quadratic: doubling the concurrency quadruples the service time.
         case .weak: return .answer(status: 200, after: work(min(10 + 20 * Double(others * others), 2_000)))
         }
     }
@@ -56,7 +59,7 @@ final class DemoBehaviour {
 
     private func isFailing(_ now: NIODeadline) -> Bool {
         guard kind == .flaky, !isCalm else { return false }
-        // Not at once: a start that is seen well comes first.
+        // Stay healthy for the first second, so the demo starts cleanly.
         return (1...2).contains((now - start).nanoseconds / 1_000_000_000 % 5)
     }
 }

@@ -1,4 +1,4 @@
-/// The demo's load process as the demo itself knows it.
+/// The parent process's handle to the load generator.
 final class DemoLoad {
     let process: ChildProcess
     private(set) var report = LoadResults()
@@ -16,20 +16,22 @@ final class DemoLoad {
         reader = LineReader(process.output)
     }
 
-    /// Gives an order; ``takeAnswer()`` gives the report that answers it.
+    /// Sends a command.
+    ///
+    /// ``takeResponse()`` returns the report that acknowledges it.
     func give(_ order: LoadOrder) {
         orders += 1
         answer = nil
         _ = process.say(order.line)
     }
 
-    /// The report that answers the last order, once it has come.
+    /// Returns the report that acknowledges the last command, once it has arrived.
     func takeAnswer() -> LoadResults? {
         defer { answer = nil }
         return answer
     }
 
-    /// Reads what it said until it ended.
+    /// Reads the process's output until EOF.
     func readToEnd() {
         while !reader.isAtEnd { read() }
     }

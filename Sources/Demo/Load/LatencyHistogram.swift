@@ -1,22 +1,22 @@
-/// A distribution of latencies in bounded space: 16 buckets for each power of two, so within 6.25 % of the truth.
+/// A fixed-size latency histogram with 16 buckets per power of two, accurate to 6.25 %.
 struct LatencyHistogram {
     private static let subdivisions = 16
     private var counts = [Int](repeating: 0, count: 64 * subdivisions)
     private(set) var total = 0
 
-    /// Adds a latency; less than a microsecond counts as none.
+    /// Records a latency, truncated to microseconds.
     mutating func record(_ latency: Duration) {
         let (seconds, attoseconds) = latency.components
         record(microseconds: max(0, Int(seconds) * 1_000_000 + Int(attoseconds / 1_000_000_000_000)))
     }
 
-    /// Adds a latency in microseconds, from 0.
+    /// Records a non-negative latency in microseconds.
     mutating func record(microseconds: Int) {
         counts[Self.bucket(of: microseconds)] += 1
         total += 1
     }
 
-    /// The latency in microseconds that a share of all, 0 to 1, does not exceed; 0 when there are none.
+    /// Returns the latency in microseconds at a quantile from 0 to 1, or 0 if the histogram is empty.
     func quantile(_ share: Double) -> Int {
         let rank = max(1, Int((share * Double(total)).rounded(.up)))
         var seen = 0

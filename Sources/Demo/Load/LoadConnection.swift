@@ -8,7 +8,7 @@ final class LoadConnection: ChannelInboundHandler {
 
     private static let wire = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: demo\r\nUser-Agent: apus-demo\r\n\r\n")
     private static let limits = HeadLimits(headerSize: 32 * 1024, headerFields: 100)
-    /// A request without an answer for this long will not get one.
+    /// The response timeout.
     private static let timeout = TimeAmount.seconds(15)
 
     let node: Int
@@ -27,12 +27,12 @@ final class LoadConnection: ChannelInboundHandler {
         self.generation = generation
     }
 
-    /// Whether a request may be sent on it after it has been idle.
+    /// Whether this idle connection can be reused.
     func isUsable(idleMax: TimeAmount) -> Bool {
         context?.channel.isActive == true && request == nil && .now() - idleSince < idleMax
     }
 
-    /// Sends a request; whatever becomes of it is told to the engine once.
+    /// Sends a request, and reports its outcome to the engine exactly once.
     func send(_ request: LoadRequest) {
         self.request = request
         guard let context, context.channel.isActive else {
@@ -73,7 +73,7 @@ final class LoadConnection: ChannelInboundHandler {
         case .incomplete: return
         case .failed: context.close(promise: nil)
         case .complete(let headLength):
-            // The demo's backends and the nodes themselves announce a length; anything else counts as no answer.
+            // Demo backends and nodes always send `Content-Length`, so treat anything else as a failure.
             guard let request, case .length(let length) = parser.response.framing, length <= 1 << 20 else {
                 context.close(promise: nil)
                 return

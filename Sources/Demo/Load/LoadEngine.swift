@@ -2,13 +2,17 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// All clients of the demo: requests come at random moments, whatever became of those before; confined to its event loop.
+/// The demo's open-loop load generator, with random arrivals independent of responses.
+///
+/// Confined to its event loop.
 final class LoadEngine {
-    /// Requests on their way at a time, at most; more would only measure the queue.
+    /// The maximum number of in-flight requests.
+    ///
+    /// More would only measure queueing.
     static let inFlightMax = 400
-    /// Arrivals made up for at a time when the process was held up.
+    /// The maximum number of overdue requests sent at once after a stall.
     private static let catchUpMax = 100
-    /// A kept connection that was idle for longer is not used any more: the node may be about to close it.
+    /// Keep-alive connections idle for longer are not reused, since the node may be about to close them.
     private static let idleMax = TimeAmount.seconds(20)
 
     private let loop: any EventLoop
@@ -21,7 +25,6 @@ final class LoadEngine {
     private var nextArrival = NIODeadline.now()
     private var isTimerSet = false
     private(set) var isEnding = false
-    /// Whether it ended because of an order.
     private(set) var wasToldToEnd = false
 
     init(shares: [Int], loop: any EventLoop) {
@@ -31,10 +34,10 @@ final class LoadEngine {
         idle = shares.map { _ in [] }
     }
 
-    /// Whether nothing is on its way.
+    /// Whether no request is in flight.
     var isIdle: Bool { inFlight == 0 }
 
-    /// Carries out an order; gives the report that answers it.
+    /// Executes a command and returns the report that acknowledges it.
     func follow(_ order: LoadOrder) -> LoadResults {
         targets.follow(order)
         statistics.recordOrder()
@@ -70,7 +73,7 @@ final class LoadEngine {
         }
     }
 
-    /// Begins what is due, and sets the timer for what comes next: a Poisson process.
+    /// Starts the requests that are due and schedules the next arrival of the Poisson process.
     private func arrive() {
         let now = NIODeadline.now()
         var count = 0
@@ -97,7 +100,7 @@ final class LoadEngine {
 
     // MARK: Connections
 
-    /// Sends a request to the next node that it has not been offered to.
+    /// Sends a request to the next node that it has not tried.
     private func offer(_ request: LoadRequest) {
         var request = request
         guard !request.rest.isEmpty else {
@@ -143,7 +146,7 @@ final class LoadEngine {
         offer(request)
     }
 
-    /// A connection got an answer; it may be used again when `keepAlive`.
+    /// Records a response, and pools the connection if `keepAlive` is true.
     func answered(_ connection: LoadConnection, status: Int, began: NIODeadline, keepAlive: Bool) {
         inFlight -= 1
         let latency = Duration.nanoseconds((NIODeadline.now() - began).nanoseconds)
@@ -156,7 +159,7 @@ final class LoadEngine {
         }
     }
 
-    /// A connection ended with a request whose answer had not come.
+    /// Records that a connection closed before its response arrived.
     func lost(_ connection: LoadConnection) {
         let target = targets.targets[connection.node]
         lose(onPurpose: target.isKilled && connection.generation == target.generation)
@@ -167,12 +170,12 @@ final class LoadEngine {
         statistics.recordLost(onPurpose: onPurpose)
     }
 
-    /// A connection ended while idle.
+    /// Removes a connection that closed while idle.
     func ended(_ connection: LoadConnection) {
         idle[connection.node].removeAll { $0 === connection }
     }
 
-    /// Closes connections to former processes of the nodes.
+    /// Closes idle connections to node processes that have been replaced.
     private func closeFormer() {
         for node in idle.indices {
             let generation = targets.targets[node].generation

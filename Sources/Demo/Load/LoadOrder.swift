@@ -1,18 +1,18 @@
-/// What the demo tells its load process, as a line on that one's standard input.
+/// A command to the load generator, sent as a line on its stdin.
 enum LoadOrder: Equatable {
-    /// Send to the nodes on these ports; what is on its way elsewhere is finished.
+    /// Send new requests to the nodes on these ports, letting in-flight requests finish.
     case ports([Int])
-    /// The node of this number will be killed: what is at it then was cut off on purpose.
+    /// The node at this index is about to be killed, so its lost requests are expected.
     case kill(Int)
-    /// The node of this number is there again, on this port.
+    /// The node at this index has restarted on this port.
     case back(Int, port: Int)
     /// Send this many requests a second, 1 to 10,000.
     case rate(Int)
-    /// Forget the latencies of the window and begin another.
+    /// Start a new latency measurement window.
     case window
     case end
 
-    /// Reads a line; nil when it is none.
+    /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
         let words = line.split(separator: " ")
         let numbers = words.dropFirst().compactMap { Int($0) }

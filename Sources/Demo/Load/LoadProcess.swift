@@ -4,17 +4,17 @@ import NIOPosix
 import Terminal
 
 package enum LoadProcess {
-    /// How long what is on its way may take at the end.
+    /// The time allowed for in-flight requests at shutdown.
     private static let endMax = Duration.seconds(8)
 
-    /// Follows each ``LoadOrder`` on standard input, and prints a ``LoadResults`` after each and every half second.
+    /// Executes each ``LoadOrder`` from stdin, and prints ``LoadResults`` after each one and every half second.
     ///
-    /// When standard input ends without an order to end, the demo was killed: then it removes the demo's files too.
+    /// EOF without an `end` command means that the demo was killed, so this process then removes the demo's files.
     ///
     /// - Parameters:
     ///   - shares: Each node's share of the clients.
-    ///   - directory: The demo's files.
-    /// - Throws: Why it could not run.
+    ///   - directory: The demo's temporary directory.
+    /// - Throws: If the process cannot run.
     package static func run(shares: [Int], directory: String) async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()
@@ -48,7 +48,7 @@ package enum LoadProcess {
         try await group.shutdownGracefully()
     }
 
-    /// Nodes may still be writing: tries until nothing is left.
+    /// Removes the directory with retries, because nodes may still be writing to it.
     private static func remove(_ directory: String) async {
         for _ in 0..<50 {
             if PrivateDirectory.remove(directory) { return }

@@ -1,8 +1,8 @@
 import NIOCore
 
-/// A request from the moment a client wanted it.
+/// A generated request and its start time.
 struct LoadRequest {
     let began: NIODeadline
-    /// Nodes that it has not been offered to yet, in order.
+    /// The nodes not yet tried, in order.
     var rest: [Int]
 }

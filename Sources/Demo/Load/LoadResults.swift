@@ -1,30 +1,29 @@
 import FoundationEssentials
 
-/// What the load process saw since it started, as a line of JSON on its standard output.
+/// The load generator's cumulative results, printed as a JSON line on its stdout.
 struct LoadResults: Codable, Equatable {
-    /// Answers by status class: index 0 holds 1xx, index 4 holds 5xx.
+    /// Response counts by status class, from 1xx at index 0 to 5xx at index 4.
     var answers = [0, 0, 0, 0, 0]
-    /// Requests that got no whole answer, and that no node would take.
+    /// Requests that got no complete response, or that no node accepted.
     var broken = 0
-    /// Requests that were at a node when it was killed on purpose.
+    /// Requests in flight on a node when the demo killed it.
     var cut = 0
-    /// Requests that went to another node because theirs was not there.
+    /// Requests sent to another node because the first was down.
     var moved = 0
-    /// Requests that were not sent because too many were on their way.
+    /// Requests not sent because too many were in flight.
     var heldBack = 0
-    /// Answers through each node.
     var answersByNode: [Int] = []
-    /// Answers in the window that ``LoadOrder/window`` began last.
+    /// The number of responses in the current measurement window.
     var windowAnswers = 0
-    /// Latency half of that window's answers did not exceed, in microseconds.
+    /// The window's median latency in microseconds.
     var windowP50 = 0
-    /// Latency 99 of 100 of that window's answers did not exceed, in microseconds.
+    /// The window's 99th percentile latency in microseconds.
     var windowP99 = 0
-    /// The same over all answers.
+    /// The overall median latency in microseconds.
     var p50 = 0
-    /// The same over all answers.
+    /// The overall 99th percentile latency in microseconds.
     var p99 = 0
-    /// Orders that were carried out.
+    /// The number of commands executed.
     var orders = 0
 
     private enum CodingKeys: String, CodingKey {
@@ -32,12 +31,12 @@ struct LoadResults: Codable, Equatable {
     }
 
     var answered: Int { answers.reduce(0, +) }
-    /// What a client would complain about; what was cut off on purpose is not among it.
+    /// Client-visible failures, excluding requests lost to the deliberate kill.
     var failures: Int { broken + answers[4] }
 
     init() {}
 
-    /// Reads a line; nil when it is none.
+    /// Parses a line, or returns nil if it is malformed.
     init?(line: String) {
         guard let report = try? JSONDecoder().decode(LoadResults.self, from: Data(line.utf8)), report.answers.count == 5
         else { return nil }

@@ -1,4 +1,4 @@
-/// What the load process saw.
+/// Accumulates the load generator's results.
 struct LoadStatistics {
     private var report = LoadResults()
     private var window = LatencyHistogram()
@@ -15,22 +15,21 @@ struct LoadStatistics {
         whole.record(latency)
     }
 
-    /// Counts a request without an answer; `onPurpose` when its node was killed by the demo.
+    /// Counts a request without a response.
+    ///
+    /// `onPurpose` is true if the demo killed its node.
     mutating func recordLost(onPurpose: Bool) {
         if onPurpose { report.cut += 1 } else { report.broken += 1 }
     }
 
-    /// Counts a request that went to another node than its own.
     mutating func recordMoved() {
         report.moved += 1
     }
 
-    /// Counts a request that was not sent.
     mutating func recordHeldBack() {
         report.heldBack += 1
     }
 
-    /// Counts an order that was carried out.
     mutating func recordOrder() {
         report.orders += 1
     }

@@ -1,29 +1,29 @@
 /// The nodes that requests are sent to, each with its share of the clients.
 struct LoadTargets {
-    /// How long clients leave a node alone that refused a connection.
+    /// How long clients avoid a node that refused a connection.
     static let avoidance = Duration.milliseconds(250)
 
-    /// A node as clients know it.
+    /// The clients' view of a node.
     struct Target: Equatable {
-        /// Its part of all clients, relative to the others.
+        /// The node's relative share of the clients.
         var share: Int
         var port: Int
-        /// Changes whenever it becomes another process, so that connections to the former are not used any more.
+        /// Incremented when the node's process is replaced, which invalidates old connections.
         var generation = 0
-        /// Whether it was killed on purpose.
+        /// Whether the demo killed the node.
         var isKilled = false
-        /// Until when clients try other nodes first.
+        /// The time until which clients prefer other nodes.
         var avoidedUntil = Duration.zero
     }
 
     private(set) var targets: [Target]
 
-    /// Nodes by their shares; nobody listens yet.
+    /// Creates one target per share, with no port yet.
     init(shares: [Int]) {
         targets = shares.map { Target(share: max(0, $0), port: 0) }
     }
 
-    /// Carries out an order as far as it is about nodes.
+    /// Applies the commands that concern nodes.
     mutating func follow(_ order: LoadOrder) {
         switch order {
         case .ports(let ports):
@@ -38,7 +38,7 @@ struct LoadTargets {
         targets[node].avoidedUntil = now + Self.avoidance
     }
 
-    /// The nodes that a client tries, one after the other: its own first, unless that one refused others a moment ago.
+    /// Returns the nodes to try in weighted random order, with recently refusing nodes last.
     func order(now: Duration, using random: inout some RandomNumberGenerator) -> [Int] {
         var rest = targets.indices.filter { targets[$0].avoidedUntil <= now }
         let avoided = targets.indices.filter { targets[$0].avoidedUntil > now }

@@ -1,7 +1,7 @@
 struct DemoConfiguration {
     struct ClusterPart {
         var keyFile: String
-        /// Where living members gossip.
+        /// The gossip addresses of live members.
         var seeds: [String]
     }
 
@@ -11,7 +11,7 @@ struct DemoConfiguration {
     var backends: [(kind: DemoBackendKind, port: Int)]
     var adminSocket: String
     var stateDirectory: String
-    /// Nil for a node by itself.
+    /// Nil for a standalone node.
     var cluster: ClusterPart?
 
     var yaml: String {
@@ -51,7 +51,7 @@ struct DemoConfiguration {
                   key_file: "\(cluster.keyFile)"
 
                 """
-            // The first one joins nobody: the others join it.
+            // The first node has no seeds, and the others join it.
             let seeds = cluster.seeds.map { "\"\($0)\"" }.joined(separator: ", ")
             if !cluster.seeds.isEmpty { text += "  join: [\(seeds)]\n" }
         }

@@ -3,17 +3,17 @@ import Control
 import Glibc
 import Statistics
 
-/// A node of the demo: one process at a time under one name.
+/// A named demo node, whose process can be restarted.
 final class DemoNode {
     let name: String
     private let files: DemoFiles
     private(set) var process: ChildProcess?
-    /// Where it listens for clients; 0 until it is ready.
+    /// The listener's port, or 0 until the node is ready.
     private(set) var port = 0
-    /// Where a browser finds the cluster's page; nil until it is ready.
+    /// Nil until the node is ready.
     private(set) var page: String?
     private var reader: LineReader?
-    /// Where it gossips; nil for a node by itself and until it has started.
+    /// Nil for a standalone node, and until the node has started.
     private(set) var gossipAddress: String?
 
     init(name: String, files: DemoFiles) {
@@ -21,14 +21,16 @@ final class DemoNode {
         self.files = files
     }
 
-    /// Asks it; it may not answer.
+    /// A client for the node's admin API.
     var admin: AdminClient { AdminClient(endpoint: .unix(adminSocket), timeout: .seconds(2)) }
     private var adminSocket: String { files.path(of: "\(name).sock") }
 
-    /// Whether it is there and has been ready.
+    /// Whether the node is running and has become ready.
     var isServing: Bool { process != nil && port > 0 }
 
-    /// Starts a process; ``isReady()`` tells when it serves.
+    /// Starts the node's process.
+    ///
+    /// Poll ``isReady()`` to learn when it serves.
     func start(_ backends: [(kind: DemoBackendKind, port: Int)], cluster: DemoConfiguration.ClusterPart?) throws {
         let configuration = DemoConfiguration(
             name: name,
@@ -38,7 +40,7 @@ final class DemoNode {
             cluster: cluster
         )
         (port, page, gossipAddress) = (0, nil, nil)
-        // What a killed process left must not be taken for the new one's.
+        // Remove the stale socket of a killed process.
         unlink(adminSocket)
         let file = try files.write(configuration.yaml, to: "\(name).yaml")
         let arguments = ["demo-node", "--config", file]
@@ -46,14 +48,14 @@ final class DemoNode {
         (self.process, reader) = (process, LineReader(process.output))
     }
 
-    /// Whether it gossips; remembers where.
+    /// Returns whether the node is gossiping, and records its gossip address.
     func isGossiping() -> Bool {
         guard gossipAddress == nil else { return true }
         gossipAddress = (try? admin.members())?.first(where: \.isOwn)?.address
         return gossipAddress != nil
     }
 
-    /// Whether it serves; remembers where.
+    /// Returns whether the node is ready, and records its port.
     func isReady() -> Bool {
         if page == nil { page = reader?.lines(timeout: 0).first.map { "http://127.0.0.1:\($0)/" } }
         guard page != nil, let status = try? admin.status(), status.ready, let listener = status.listeners.first,
@@ -63,7 +65,7 @@ final class DemoNode {
         return true
     }
 
-    /// Kills it at once.
+    /// Kills the process with SIGKILL.
     func kill() {
         process?.send(signal: SIGKILL)
         if let process { _ = process.waitForEnd(until: .now + .seconds(5)) }
@@ -71,13 +73,13 @@ final class DemoNode {
         (port, page, gossipAddress) = (0, nil, nil)
     }
 
-    /// The pool's backends as it sees them; nil when it does not answer.
+    /// The node's view of the backends, or nil if it does not respond.
     func backends() -> [BackendReport]? {
         guard process != nil else { return nil }
         return (try? admin.pools())?.first?.backends
     }
 
-    /// The members as it sees them; none when it does not answer.
+    /// The node's member list, which is empty if it does not respond.
     func members() -> [MemberReport] {
         guard process != nil else { return [] }
         return (try? admin.members()) ?? []

@@ -2,7 +2,6 @@ import Glibc
 
 /// A process of the demo, running this same binary.
 final class ChildProcess {
-    /// Why a process could not be started.
     struct SpawnError: Error, CustomStringConvertible {
         var name: String
         var code: Int32
@@ -16,13 +15,13 @@ final class ChildProcess {
     }
 
     let name: String
-    /// The reading end of its standard output, not blocking.
+    /// The non-blocking read end of the child's stdout.
     let output: Int32
     let pid: pid_t
     private var input: Int32
     private var knownEnding: Ending?
 
-    /// Starts `apus ARGUMENTS` in a process group of its own; standard error goes to the file `log`.
+    /// Starts `apus ARGUMENTS` in a new process group, with stderr redirected to the file `log`.
     init(name: String, arguments: [String], log: String) throws {
         self.name = name
         var stdin = [Int32](repeating: -1, count: 2)
@@ -54,24 +53,24 @@ final class ChildProcess {
         close(output)
     }
 
-    /// Says a line to it; false when it does not listen any more.
+    /// Writes a line to the child's stdin, and returns false if that fails.
     func say(_ line: String) -> Bool {
         let bytes = Array((line + "\n").utf8)
         return input >= 0 && write(input, bytes, bytes.count) == bytes.count
     }
 
-    /// Asks it to end by ending its standard input.
+    /// Closes the child's stdin, which asks it to exit.
     func closeInput() {
         if input >= 0 { close(input) }
         input = -1
     }
 
-    /// Sends it a signal, unless it has ended.
+    /// Sends a signal unless the child has exited.
     func send(signal: Int32) {
         if ending == nil { kill(pid, signal) }
     }
 
-    /// How it ended; nil while it runs.
+    /// How the child exited, or nil while it is running.
     var ending: Ending? {
         if let knownEnding { return knownEnding }
         var status: Int32 = 0
@@ -81,7 +80,7 @@ final class ChildProcess {
         return knownEnding
     }
 
-    /// Waits for its end; kills it at the deadline.
+    /// Waits for the child to exit, and kills it at the deadline.
     func waitForEnd(until deadline: ContinuousClock.Instant) -> Ending {
         while true {
             if let ending { return ending }
@@ -90,7 +89,7 @@ final class ChildProcess {
         }
     }
 
-    /// A pipe that children get by way of their standard descriptors only.
+    /// Creates a close-on-exec pipe, which children inherit only as a standard descriptor.
     private static func makePipe(_ ends: inout [Int32]) -> Bool {
         guard pipe(&ends) == 0 else { return false }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
@@ -112,7 +111,7 @@ final class ChildProcess {
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
-        // A group of its own: Ctrl-C is for the demo, which ends its processes in the right order.
+        // Use a separate process group, so Ctrl-C reaches only the demo, which stops its children in order.
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETPGROUP))
         posix_spawnattr_setpgroup(&attributes, 0)
         var argv: [UnsafeMutablePointer<CChar>?] = (["apus"] + arguments).map { strdup($0) }

@@ -1,11 +1,11 @@
 import Glibc
 
-/// How many files this process and its children may open.
+/// The open file limit of this process and its children.
 enum FileLimit {
-    /// What a process of the demo needs: connections to and from each other one, and room for what comes and goes.
+    /// The descriptors that a demo process needs for connections to and from the others, plus headroom.
     static let needed = 1_024
 
-    /// Raises the limit as far as it must be and may be.
+    /// Raises the soft limit to `needed`, or throws if the hard limit is lower.
     static func ensure() throws(DemoError) {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return }

@@ -1,11 +1,13 @@
 import Glibc
 
 struct LineReader {
-    /// A line longer than this is none of the demo's: the stream counts as ended.
+    /// The maximum line length.
+    ///
+    /// A longer line is treated as EOF.
     private static let lineSizeMax = 65_536
 
     let descriptor: Int32
-    /// Whether nothing more will come.
+    /// Whether EOF was reached.
     private(set) var isAtEnd = false
     private var partial: [UInt8] = []
 
@@ -13,8 +15,7 @@ struct LineReader {
         self.descriptor = descriptor
     }
 
-    /// Waits up to `timeout` milliseconds, without end when it is negative, for something to read, then gives the lines that
-    /// are whole.
+    /// Waits up to `timeout` milliseconds for input, or forever if negative, and returns the complete lines.
     mutating func lines(timeout: Int32) -> [String] {
         guard !isAtEnd else { return [] }
         var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)

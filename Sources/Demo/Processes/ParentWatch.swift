@@ -1,12 +1,11 @@
 import Base
 import Glibc
 
-/// Hears what the process that started this one says on standard input, and notices its end.
+/// Reads the parent process's commands from stdin and detects its exit.
 ///
-/// The parent holds the other end of standard input: it ends when the parent closes it, and also when the parent dies in
-/// whatever way.
+/// The parent holds the write end, so EOF occurs when it closes the pipe or dies for any reason.
 package enum ParentWatch {
-    /// Calls, on a thread of its own, `line` for each line and `end` once when standard input ends.
+    /// Starts a thread that calls `line` for each line, and `end` once at EOF.
     package static func start(
         line: @escaping @Sendable (String) -> Void = { _ in },
         end: @escaping @Sendable () -> Void

@@ -1,4 +1,4 @@
-/// Something that the demo does and shows.
+/// A scenario that the demo plays.
 enum DemoAct: String, CaseIterable {
     /// A backend's weight is changed through one node.
     case weight
@@ -6,7 +6,7 @@ enum DemoAct: String, CaseIterable {
     case drain
     /// A node is killed under load and started again.
     case kill
-    /// The same traffic with the cluster's view and without.
+    /// The same traffic is sent to clustered and to standalone nodes.
     case comparison
 
     var title: String {
@@ -14,22 +14,22 @@ enum DemoAct: String, CaseIterable {
         case .weight: "a weight change"
         case .drain: "a drain"
         case .kill: "kill -9 of a node"
-        case .comparison: "the comparison with nodes that are no cluster"
+        case .comparison: "the comparison with standalone nodes"
         }
     }
 
-    /// The least time in which it can be seen.
+    /// The minimum time that the scenario needs.
     var lengthMin: Duration {
         switch self {
         case .weight: .milliseconds(1_000)
         case .drain: .milliseconds(1_000)
-        // A member is suspected within a second, and given up after 1.5 to 6 more.
+        // A member is suspected within a second, and declared dead 1.5 to 6 seconds later.
         case .kill: .milliseconds(9_000)
         case .comparison: .milliseconds(2_400)
         }
     }
 
-    /// The time in which it can be followed with ease.
+    /// The preferred duration, long enough to follow comfortably.
     var length: Duration {
         switch self {
         case .weight: .seconds(6)

@@ -1,29 +1,29 @@
-/// What the demo does, in which order and how long.
+/// The order and durations of the demo's scenarios.
 struct DemoScript: Equatable {
-    /// An act and its time.
+    /// A scenario and its allotted time.
     struct Slot: Equatable {
         var act: DemoAct
         var length: Duration
     }
 
-    /// The most important last to go.
+    /// The scenarios by priority.
+    ///
+    /// The first is the last to be dropped when time is short.
     private static let importance: [DemoAct] = [.comparison, .drain, .weight, .kill]
-    /// What is done again and again when there is time.
+    /// The scenarios that repeat if there is spare time.
     private static let cycle: [DemoAct] = [.weight, .drain, .kill]
     private static let leadMin = Duration.milliseconds(500)
     private static let lead = Duration.seconds(3)
 
-    /// Traffic alone, before the first act.
+    /// The warm-up time before the first scenario.
     var lead: Duration
-    /// The acts, one after the other.
+    /// The scenarios in playing order.
     var slots: [Slot]
     var omitted: [DemoAct]
-    /// Whether it begins again at its end.
+    /// Whether the script loops.
     var repeats: Bool
 
-    /// Lays the acts out.
-    ///
-    /// `seconds`: All the time there is; nil for a demo that goes on until somebody ends it.
+    /// Schedules the scenarios within `seconds`, or in an endless loop if it is nil.
     init(seconds: Int?) {
         guard let seconds else {
             lead = Self.lead
@@ -42,7 +42,7 @@ struct DemoScript: Equatable {
         }
         omitted = DemoAct.allCases.filter { !acts.contains($0) }
         acts = DemoAct.allCases.filter(acts.contains)
-        // The time beyond what all acts need at least is given to them in proportion to what they want beyond that.
+        // Distribute the time above the minimums in proportion to the extra time that each scenario prefers.
         let wanted = acts.reduce(Self.lead) { $0 + $1.length }
         let part = min(1, (all - least) / max(wanted - least, .nanoseconds(1)))
         func between(_ low: Duration, _ high: Duration) -> Duration { low + (high - low) * part }
@@ -51,7 +51,7 @@ struct DemoScript: Equatable {
         fill(all)
     }
 
-    /// Uses time that is left beyond what every act wants: the cycle again, then a longer comparison.
+    /// Fills the remaining time by repeating the cycle, then by extending the comparison.
     private mutating func fill(_ all: Duration) {
         var left = all - slots.reduce(lead) { $0 + $1.length }
         let again = Self.cycle.map { Slot(act: $0, length: $0.length) }

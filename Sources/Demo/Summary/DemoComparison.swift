@@ -1,12 +1,12 @@
 import Control
 
-/// The same traffic with the cluster's view and without it.
+/// The results of sending the same traffic to clustered and to standalone nodes.
 struct DemoComparison: Equatable {
     struct Side: Equatable {
-        /// How long it was measured.
+        /// The measurement's duration.
         var seconds: Double
         var answers: Int
-        /// The most in flight at a backend over the mean, each for its weight.
+        /// The ratio of the maximum to the mean in-flight count, normalized by weight.
         var maxOverMean: Double?
         /// Latencies in microseconds.
         var p50: Int
@@ -20,10 +20,10 @@ struct DemoComparison: Equatable {
 
     var lines: [String] {
         var table = TextTable([
-            ("\(rate) REQUESTS A SECOND", .left), ("SECONDS", .right), ("ANSWERS", .right),
+            ("\(rate) REQUESTS A SECOND", .left), ("SECONDS", .right), ("RESPONSES", .right),
             ("MAX/MEAN IN FLIGHT", .right), ("P50", .right), ("P99", .right),
         ])
-        for (name, side) in [("with the cluster's view", with), ("each node by itself", without)] {
+        for (name, side) in [("clustered nodes", with), ("standalone nodes", without)] {
             table.add([
                 name, Self.text(side.seconds, decimals: 1), DemoNumbers.count(side.answers),
                 side.maxOverMean.map { Self.text($0, decimals: 2) } ?? "-", DemoNumbers.milliseconds(side.p50),

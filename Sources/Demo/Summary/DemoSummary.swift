@@ -1,11 +1,11 @@
 import Control
 
-/// What the demo says at its end.
+/// The summary printed when the demo ends.
 struct DemoSummary {
     var load: LoadResults
-    /// What each backend said of itself.
+    /// Each backend's final report.
     var backends: [(kind: DemoBackendKind, line: BackendLine)]
-    /// Nil when there was none.
+    /// Nil if the comparison did not run.
     var comparison: DemoComparison?
     var omitted: [DemoAct]
     var elapsed: Duration
@@ -16,7 +16,7 @@ struct DemoSummary {
         if let comparison {
             lines += comparison.lines
         } else {
-            lines.append("no comparison with nodes that are no cluster: it takes the demo to go on for longer")
+            lines.append("no comparison with standalone nodes: run the demo for longer")
         }
         if !omitted.isEmpty {
             lines.append("left out, since --seconds is too short: \(omitted.map(\.title).joined(separator: "; "))")
@@ -29,19 +29,19 @@ struct DemoSummary {
         var facts = TextTable([
             ("requests", .left), (DemoNumbers.count(load.answered + load.broken + load.cut), .left),
         ])
-        facts.add(["rate", "\(DemoNumbers.count(Int(Double(load.answered) / seconds))) answers per second"])
+        facts.add(["rate", "\(DemoNumbers.count(Int(Double(load.answered) / seconds))) responses per second"])
         let classes = load.answers.enumerated().filter { $0.element > 0 }
             .map { "\($0.offset + 1)xx \(DemoNumbers.count($0.element))" }
-        facts.add(["answers", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
+        facts.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
         facts.add(["latency", "p50 \(DemoNumbers.milliseconds(load.p50)), p99 \(DemoNumbers.milliseconds(load.p99))"])
         facts.add([
             "failures seen by clients",
             "\(DemoNumbers.count(load.failures)) "
-                + "(\(DemoNumbers.count(load.answers[4])) answered 5xx, \(DemoNumbers.count(load.broken)) not answered)",
+                + "(\(DemoNumbers.count(load.answers[4])) got 5xx, \(DemoNumbers.count(load.broken)) got no response)",
         ])
         facts.add(["cut off by kill -9", "\(DemoNumbers.count(load.cut)) (on purpose; not among the failures)"])
         facts.add(["went to another node", "\(DemoNumbers.count(load.moved))"])
-        if load.heldBack > 0 { facts.add(["not sent", "\(DemoNumbers.count(load.heldBack)) (too many on their way)"]) }
+        if load.heldBack > 0 { facts.add(["not sent", "\(DemoNumbers.count(load.heldBack)) (too many in flight)"]) }
         return facts.lines
     }
 

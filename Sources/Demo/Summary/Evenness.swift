@@ -1,24 +1,25 @@
-/// How even the backends' load was over a while: the most in flight at one of them over the mean of all, each for its
-/// weight; 1 is perfectly even.
+/// Measures load imbalance as the maximum over the mean of the backends' weighted in-flight counts.
+///
+/// A value of 1 is perfectly even.
 struct Evenness {
     private let weights: [Int]
     private let moments: ClosedRange<Int>
     private var counts: [Int: [Int?]] = [:]
 
-    /// For backends of these weights, from one moment to another.
+    /// Creates a measurement over a range of ticks.
     init(weights: [Int], moments: ClosedRange<Int>) {
         self.weights = weights
         self.moments = moments
     }
 
-    /// Takes in what a backend said of itself.
+    /// Adds a backend's samples.
     mutating func add(_ samples: [BackendLine.Sample], of backend: Int) {
         for sample in samples where moments.contains(sample.moment) {
             counts[sample.moment, default: Array(repeating: nil, count: weights.count)][backend] = sample.inFlight
         }
     }
 
-    /// The mean over all moments that every backend told of, and at which anything was in flight; nil without any.
+    /// The average ratio over all ticks that every backend sampled and that had load, or nil if there are none.
     var maxOverMean: Double? {
         var sum = 0.0
         var count = 0

@@ -34,7 +34,9 @@ enum DemoNumbers {
         return "\(tenths / 10).\(tenths % 10) s"
     }
 
-    /// What came true and after which time; nil for not in time.
+    /// Describes an outcome and how long it took.
+    ///
+    /// A nil duration means that it timed out.
     static func outcome(_ took: Duration?, _ what: String) -> String {
         took.map { "\(what) after \(whole($0))" } ?? "not \(what) in time"
     }

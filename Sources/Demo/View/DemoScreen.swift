@@ -1,6 +1,6 @@
 import Terminal
 
-/// The terminal while the demo has it.
+/// The demo's full-screen terminal display.
 final class DemoScreen {
     private static let interval = Duration.milliseconds(500)
 
@@ -8,7 +8,7 @@ final class DemoScreen {
     private var last: ContinuousClock.Instant?
     private var isLeft = false
 
-    /// Takes the terminal.
+    /// Enters full-screen mode.
     init() {
         Screen.enter()
     }
@@ -16,15 +16,17 @@ final class DemoScreen {
     /// Whether it is time to draw again.
     var isDue: Bool { last.map { .now - $0 >= Self.interval } ?? true }
 
-    /// Draws a moment over the one before.
+    /// Redraws the screen with a new snapshot.
     func draw(_ now: DemoView.Moment, elapsed: Duration, story: [String]) {
         Screen.draw { _ in DemoView(now: now, before: before).lines(elapsed: elapsed, story: story) }
-        // Rates over a second, so that they can be read.
+        // Compute rates over a full second, so that they are steady enough to read.
         if before.map({ now.time - $0.time >= .seconds(1) }) ?? true { before = now }
         last = now.time
     }
 
-    /// Gives the terminal back; a second call does nothing.
+    /// Restores the terminal.
+    ///
+    /// Further calls do nothing.
     func leave() {
         if !isLeft { Screen.leave() }
         isLeft = true

@@ -2,23 +2,23 @@ import Control
 import Statistics
 import Terminal
 
-/// What the demo shows while it runs: one moment, and one before for the rates.
+/// Renders the demo's live screen from the current snapshot, using the previous one for rates.
 struct DemoView {
     struct Moment {
         var time: ContinuousClock.Instant
         var page: String
         var nodes: [String]
-        /// The node that tells of members.
+        /// The node whose member list is shown.
         var observer: String
         var members: [MemberReport]
-        /// The backends as each node sees them; nil for a node that is not there.
+        /// Each node's view of the backends, or nil for a node that is down.
         var reports: [[BackendReport]?]
-        /// What each backend says of itself.
+        /// Each backend's latest report.
         var backends: [(kind: DemoBackendKind, line: BackendLine)]
         var load: LoadResults
     }
 
-    /// Lines of the story that are shown.
+    /// The number of event log lines shown.
     private static let storyLinesMax = 8
 
     let now: Moment
@@ -27,8 +27,8 @@ struct DemoView {
     func lines(elapsed: Duration, story: [String]) -> [ScreenLine] {
         let title =
             "apus demo: \(now.nodes.count) nodes, \(now.backends.count) backends, \(Int(elapsed.inSeconds)) s "
-            + "(Ctrl-C ends)"
-        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "in a browser: \(now.page)")]
+            + "(Ctrl-C to quit)"
+        var lines = [ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(now.page)")]
         lines += nodeLines + [ScreenLine(text: "")] + backendLines + [ScreenLine(text: "")] + loadLines
         lines.append(ScreenLine(text: ""))
         lines += story.suffix(Self.storyLinesMax).map { ScreenLine(text: $0) }
@@ -37,14 +37,14 @@ struct DemoView {
 
     private var nodeLines: [ScreenLine] {
         var table = TextTable([
-            ("NODE", .left), ("STATE", .left), ("READY", .left), ("IN FLIGHT", .right), ("ANSWERS/S", .right),
+            ("NODE", .left), ("STATE", .left), ("READY", .left), ("IN FLIGHT", .right), ("RESPONSES/S", .right),
             ("(as \(now.observer) sees it)", .left),
         ])
         var styles = [ScreenLine.Style.heading]
         for (index, name) in now.nodes.enumerated() {
             let member = now.members.first { $0.name == name }
             let isThere = now.reports[index] != nil
-            let state = member?.state.rawValue ?? (isThere ? "by itself" : "gone")
+            let state = member?.state.rawValue ?? (isThere ? "standalone" : "gone")
             let inFlight = now.reports[index].map { $0.reduce(0) { $0 + $1.inFlight.local } }
             table.add([
                 name, state, member.map { $0.ready ? "yes" : "no" } ?? "-", inFlight.map { "\($0)" } ?? "-",
@@ -88,7 +88,7 @@ struct DemoView {
         let failures = "failures seen by clients: \(DemoNumbers.count(load.failures))"
         return [
             ScreenLine(
-                text: "clients: \(perSecond(load.answered, before?.load.answered)) answers per second, "
+                text: "clients: \(perSecond(load.answered, before?.load.answered)) responses per second, "
                     + "\(DemoNumbers.count(load.answered)) in all, \(latency)"
             ),
             ScreenLine(

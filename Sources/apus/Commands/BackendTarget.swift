@@ -2,7 +2,7 @@ import ArgumentParser
 
 /// The argument `POOL/BACKEND`.
 ///
-/// Names of pools have no `/`, so the first one ends the pool's.
+/// Pool names cannot contain `/`, so it is split at the first one.
 struct BackendTarget: ExpressibleByArgument, Equatable, CustomStringConvertible {
     var pool: String
     var backend: String

@@ -2,20 +2,20 @@ import ArgumentParser
 import Control
 import Terminal
 
-/// `apus backend`: which backends pools have, on every node.
+/// `apus backend`: changes pool membership at runtime.
 struct BackendsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backend",
-        abstract: "Add backends to pools and remove them, on every node.",
+        abstract: "Add or remove backends at runtime, on every node.",
         subcommands: [Add.self, Remove.self, List.self]
     )
 
-    /// `apus backend add`: a pool has one more backend.
+    /// `apus backend add`.
     struct Add: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "add",
             abstract: "Add a backend to a pool, on every node.",
-            discussion: "One that was added before gets the weight and the time of this command."
+            discussion: "Adding a backend again replaces its weight and expiry."
         )
 
         @OptionGroup var admin: AdminOption
@@ -26,10 +26,10 @@ struct BackendsCommand: ParsableCommand {
         @Argument(help: "The backend's address: HOST:PORT, [IPv6]:PORT or unix:/path.")
         var address: String
 
-        @Option(help: "Its weight, 0 to 256. Default: 1.")
+        @Option(help: "The backend's weight, 0 to 256. Default: 1.")
         var weight: Int?
 
-        @Option(help: "Remove it after this time by itself, such as 1h.")
+        @Option(help: "Remove the backend automatically after this time, such as 1h.")
         var expires: DurationArgument?
 
         func validate() throws {
@@ -47,19 +47,19 @@ struct BackendsCommand: ParsableCommand {
                 expires: expires?.duration
             )
             let answer = try admin.ask { try $0.send(command) }
-            let state = answer.addition?.weight.map { "added, weight \($0)" } ?? "in the pool by its configuration"
+            let state = answer.addition?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
             Console.print("\(answer.pool)/\(answer.address): \(state)")
             answer.warn()
             admin.warnOfUnheard()
         }
     }
 
-    /// `apus backend remove`: a pool has one backend less.
+    /// `apus backend remove`.
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "remove",
             abstract: "Remove a backend from a pool, on every node.",
-            discussion: "It finishes what it is doing. One that is configured stays away until it is added again."
+            discussion: "In-flight requests complete. A configured backend stays removed until it is added again."
         )
 
         @OptionGroup var admin: AdminOption
@@ -70,7 +70,7 @@ struct BackendsCommand: ParsableCommand {
         @Argument(help: "The backend's address, or its name.")
         var backend: String
 
-        @Option(help: "Have a configured backend back after this time, such as 1h.")
+        @Option(help: "Restore a configured backend after this time, such as 1h.")
         var expires: DurationArgument?
 
         func validate() throws {
@@ -91,16 +91,16 @@ struct BackendsCommand: ParsableCommand {
         }
     }
 
-    /// `apus backend list`: what was added and removed.
+    /// `apus backend list`.
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "Show which backends were added and removed by commands."
+            abstract: "List the backends added or removed at runtime."
         )
 
         @OptionGroup var admin: AdminOption
 
-        @Flag(help: "Print the node's answer as JSON.")
+        @Flag(help: "Print the response as JSON.")
         var json = false
 
         func run() throws {

@@ -3,25 +3,25 @@ import Base
 import Control
 import Terminal
 
-/// `apus ban`: all nodes refuse a client, or limit it.
+/// `apus ban`.
 struct BanCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ban",
-        abstract: "Refuse a client on every node, or limit it."
+        abstract: "Ban or rate-limit a client on every node."
     )
 
     @OptionGroup var admin: AdminOption
 
-    @Argument(help: "Addresses or networks; an address of IPv6 stands for its /64.")
+    @Argument(help: "Addresses or networks; an IPv6 address covers its /64.")
     var clients: [String]
 
-    @Option(name: .customLong("for"), help: "For how long, such as 30m. Default: 1h.")
+    @Option(name: .customLong("for"), help: "The duration, such as 30m. Default: 1h.")
     var duration: DurationArgument?
 
-    @Option(help: "Let so many requests a minute through, over all nodes.")
+    @Option(help: "Allow this many requests per minute across all nodes instead of banning.")
     var limit: Int?
 
-    @Option(help: "Why; apus bans shows it.")
+    @Option(help: "The reason, shown by apus bans.")
     var reason = ""
 
     func run() throws {
@@ -40,11 +40,11 @@ struct BanCommand: ParsableCommand {
     }
 }
 
-/// `apus unban`: takes a ban or a limit back.
+/// `apus unban`.
 struct UnbanCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "unban",
-        abstract: "Take a ban or a limit back, on every node."
+        abstract: "Remove a ban or rate limit on every node."
     )
 
     @OptionGroup var admin: AdminOption
@@ -56,28 +56,28 @@ struct UnbanCommand: ParsableCommand {
         for client in clients {
             let report = try admin.ask { try $0.send(BanOrder(client: client, duration: nil)) }
             let others = report.bans.map(\.client) + report.lists.map(\.name)
-            Console.print(PlainText.of("\(client): taken back" + others.map { "; \($0) still holds for it" }.joined()))
+            Console.print(PlainText.of("\(client): unbanned" + others.map { "; \($0) still applies" }.joined()))
             report.warnUnlessKept()
         }
     }
 }
 
-/// `apus bans`: who is refused, and why.
+/// `apus bans`.
 struct BansCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "bans",
-        abstract: "Show who is banned, why, and until when."
+        abstract: "List active bans with their reason and expiry."
     )
 
     @OptionGroup var admin: AdminOption
 
-    @Argument(help: "Show only what holds for this address, network or key.")
+    @Argument(help: "Show only the bans that match this address, network or key.")
     var client: String?
 
-    @Option(help: "Show so many of the newest, up to 50000.")
+    @Option(help: "The number of bans to show, newest first, up to 50000.")
     var most = 100
 
-    @Flag(help: "Print the node's answer as JSON.")
+    @Flag(help: "Print the response as JSON.")
     var json = false
 
     func run() throws {
@@ -90,6 +90,6 @@ struct BansCommand: ParsableCommand {
 
 extension BansDocument {
     fileprivate func warnUnlessKept() {
-        if let notKept { Console.printError("apus: warning: it is not on this node's disk: \(PlainText.of(notKept))") }
+        if let notKept { Console.printError("apus: warning: change not saved to disk: \(PlainText.of(notKept))") }
     }
 }

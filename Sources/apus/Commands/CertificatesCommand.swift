@@ -2,16 +2,16 @@ import ArgumentParser
 import Control
 import Terminal
 
-/// `apus certificates`: the certificates that the cluster orders.
+/// `apus certificates`: manages ACME certificates.
 struct CertificatesCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "certificates",
-        abstract: "Show the certificates that the cluster orders, and order one anew.",
+        abstract: "List and renew ACME certificates.",
         subcommands: [List.self, Renew.self],
         defaultSubcommand: List.self
     )
 
-    /// `apus certificates list`: all of them.
+    /// `apus certificates list`.
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
@@ -20,7 +20,7 @@ struct CertificatesCommand: ParsableCommand {
 
         @OptionGroup var admin: AdminOption
 
-        @Flag(help: "Print the node's answer as JSON.")
+        @Flag(help: "Print the response as JSON.")
         var json = false
 
         func run() throws {
@@ -32,17 +32,17 @@ struct CertificatesCommand: ParsableCommand {
         }
     }
 
-    /// `apus certificates renew`: a new one for a name, at once.
+    /// `apus certificates renew`.
     struct Renew: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "renew",
-            abstract: "Order a new certificate for a name at once.",
-            discussion: "The present one stays in use until the new one is there, on every node."
+            abstract: "Order a new certificate for a name now.",
+            discussion: "Every node keeps the current certificate until the new one is issued."
         )
 
         @OptionGroup var admin: AdminOption
 
-        @Argument(help: "The name.")
+        @Argument(help: "The domain name.")
         var name: String
 
         func run() throws {

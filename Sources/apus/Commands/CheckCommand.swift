@@ -3,23 +3,23 @@ import ArgumentParser
 import Node
 import Terminal
 
-/// `apus check`: says whether a configuration is good.
+/// `apus check`: validates a configuration.
 struct CheckCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "check", abstract: "Validate a configuration.")
 
     @OptionGroup var file: ConfigurationFile
 
-    @Flag(help: "Only warn of certificates that are out of their time, as a node does.")
+    @Flag(help: "Treat expired or not yet valid certificates as warnings, as a running node does.")
     var allowExpired = false
 
-    @Option(help: "Also find ports that instances 1 to N of one host would share.")
+    @Option(help: "Also check for port conflicts between instances 1 to N on one host.")
     var instance: Int?
 
     func validate() throws { try RunCommand.checkInstance(instance) }
 
     func run() async throws {
         var host = host
-        // What root may read and take, the service may not.
+        // The service may lack access to files and ports that root can use.
         let service = file.isPackaged ? ServiceUser() : nil
         host.hiddenFolders = service?.hiddenFolders ?? []
         let user = service.flatMap { $0.act() ? $0 : nil }
@@ -27,19 +27,19 @@ struct CheckCommand: AsyncParsableCommand {
         do {
             configuration = try file.load(isStrict: !allowExpired, on: host)
         } catch {
-            if let user { Console.printError("apus: checked with the rights of \(user.name), as the service runs") }
+            if let user { Console.printError("apus: checked as the service user \(user.name)") }
             throw error
         }
-        // A configuration elsewhere may be written for another host, which has other containers and Ingresses.
+        // A file at another path may be meant for a host with different containers and Ingresses.
         if file.isPackaged {
             for fault in await Node.sourceFaults(for: configuration) { Console.printError(fault) }
         }
         Console.print("\(file.path): OK")
     }
 
-    /// The instances that the command line names, or else those that the package's units run with its file.
+    /// The host's instances, from `--instance` or, for the packaged file, from the systemd units.
     private var host: SharedHost {
-        // Elsewhere a configuration may be written for another host, or for a port that the present server still has.
+        // A file at another path may be meant for another host, or for a port that the old server still holds.
         let ports = ListeningPorts(file: file.path, isStrict: file.isPackaged && !allowExpired)
         guard instance != nil || file.isPackaged else { return SharedHost { ports.obstacle(at: $0, for: $1) } }
         let units = SocketUnits()
@@ -52,8 +52,8 @@ struct CheckCommand: AsyncParsableCommand {
         return host
     }
 
-    /// The arguments as written, or as this command has them where they ask for a check like nginx (`-t`, `-t -c FILE`) or
-    /// HAProxy (`-c -f FILE`).
+    /// Rewrites nginx-style (`-t`, `-t -c FILE`) and HAProxy-style (`-c -f FILE`) arguments to `check`, and leaves
+    /// others unchanged.
     static func arguments(from written: [String]) -> [String] {
         if written.first == "check" { return written.filter { $0 != "-t" } }
         var files: [String] = []

@@ -2,29 +2,29 @@ import Control
 import Terminal
 
 extension CommandedBackend {
-    /// Says on standard error when a restart may undo what was decided; it holds all the same.
+    /// Warns on stderr if the override was applied but not persisted.
     func warnIfNotKept() { Console.warnIfNotKept(self.notKept) }
 
-    /// Says that the decision ends with the backend's address.
+    /// Prints a note if the override ends when the backend leaves service discovery.
     func tellEnd() {
         guard self.endsWithAddress == true else { return }
-        Console.print("this ends when the list of backends has left it out for 20 s; --keep makes it stay")
+        Console.print("this override ends 20 s after the backend leaves service discovery; use --keep to retain it")
     }
 }
 
 extension CommandedAddition {
-    /// The same, and which members do not know such decisions.
+    /// Warns if the change was not persisted, or if some members are too old to apply it.
     func warn() {
         Console.warnIfNotKept(self.notKept)
         guard !self.earlierReleases.isEmpty else { return }
         let names = self.earlierReleases.joined(separator: ", ")
-        Console.printError("apus: of an earlier release, and without this until upgraded: \(names)")
+        Console.printError("apus: members on an earlier release ignore this change until upgraded: \(names)")
     }
 }
 
 extension Console {
     fileprivate static func warnIfNotKept(_ reason: String?) {
         guard let reason else { return }
-        self.printError("apus: this holds now, but is not on the node's disk, so a restart may undo it: \(reason)")
+        self.printError("apus: the change is applied but not saved to disk, so a restart may undo it: \(reason)")
     }
 }

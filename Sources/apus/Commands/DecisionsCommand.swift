@@ -3,25 +3,26 @@ import Base
 import Control
 import Terminal
 
-/// `apus decisions`: what operators have decided about backends.
+/// `apus overrides`: lists and removes backend overrides.
 struct DecisionsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "decisions",
-        abstract: "Show what operators have decided about backends, and take it back.",
+        commandName: "overrides",
+        abstract: "List and remove backend overrides.",
         subcommands: [List.self, TakeBack.self],
-        defaultSubcommand: List.self
+        defaultSubcommand: List.self,
+        aliases: ["decisions"]
     )
 
-    /// `apus decisions list`: all that hold.
+    /// `apus overrides list`.
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "Show each decision that holds, on which node it was made, when, and until when it holds."
+            abstract: "List active overrides with their originating node, age and expiry."
         )
 
         @OptionGroup var admin: AdminOption
 
-        @Flag(help: "Print the node's answer as JSON.")
+        @Flag(help: "Print the response as JSON.")
         var json = false
 
         func run() throws {
@@ -34,11 +35,12 @@ struct DecisionsCommand: ParsableCommand {
         }
     }
 
-    /// `apus decisions take-back`: the configuration holds again.
+    /// `apus overrides remove`.
     struct TakeBack: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "take-back",
-            abstract: "Take back all that was decided about backends, on every node."
+            commandName: "remove",
+            abstract: "Remove all overrides of the given backends, on every node.",
+            aliases: ["take-back"]
         )
 
         @OptionGroup var admin: AdminOption
@@ -49,7 +51,7 @@ struct DecisionsCommand: ParsableCommand {
         func run() throws {
             for target in targets {
                 try admin.ask { try $0.takeBack(pool: target.pool, backend: target.backend) }
-                Console.print("\(target): as configured")
+                Console.print("\(target): overrides removed")
             }
             admin.warnOfUnheard()
         }

@@ -6,12 +6,12 @@ import Glibc
 import Statistics
 import Terminal
 
-/// `apus drain`: no new work for a backend, on every node.
+/// `apus drain`: drains a backend on every node.
 struct DrainCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "drain",
-        abstract: "Give a backend no new work, on every node.",
-        discussion: "It finishes what it is doing; connections are not cut. undrain takes it back."
+        abstract: "Stop sending new traffic to a backend, on every node.",
+        discussion: "In-flight requests complete and connections stay open. Use apus undrain to revert."
     )
 
     @OptionGroup var admin: AdminOption
@@ -19,23 +19,23 @@ struct DrainCommand: ParsableCommand {
     @Argument(help: "The backend, as POOL/BACKEND.")
     var target: BackendTarget
 
-    @Option(help: "Take it back after this time by itself, such as 1h.")
+    @Option(help: "Undrain automatically after this time, such as 1h.")
     var expires: DurationArgument?
 
-    @Flag(help: "Keep it drained even when the list that it comes from leaves it out for a while.")
+    @Flag(help: "Keep the backend drained even if it temporarily leaves service discovery.")
     var keep = false
 
     @Flag(
-        help: "Wait until the backend has nothing in flight on any node; ends with 1 when a member could not be asked."
+        help: "Wait until the backend has nothing in flight on any node; exit with 1 if a member is unreachable."
     )
     var wait = false
 
-    @Option(help: "Give up waiting after this time, such as 5m, and end with 1; the backend stays drained.")
+    @Option(help: "Give up waiting after this time, such as 5m, and exit with 1; the backend stays drained.")
     var timeout: DurationArgument?
 
     func validate() throws {
-        if timeout != nil, !wait { throw ValidationError("--timeout goes with --wait") }
-        if expires != nil, keep { throw ValidationError("--expires and --keep exclude each other") }
+        if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
+        if expires != nil, keep { throw ValidationError("--expires and --keep are mutually exclusive") }
     }
 
     func run() throws {
@@ -93,7 +93,7 @@ struct DrainCommand: ParsableCommand {
     }
 }
 
-/// How many sessions a drained backend still has, by the reports of all members, which are asked for now and then.
+/// Periodically fetches a drained backend's cluster-wide number of sticky sessions.
 private struct SessionsOfMembers {
     private static let pause = Duration.seconds(5)
 
@@ -103,7 +103,7 @@ private struct SessionsOfMembers {
 
     init(target: BackendTarget) { self.target = target }
 
-    /// nil where it is not known.
+    /// Returns the number of sessions, or nil if it is unknown.
     mutating func number(_ admin: AdminOption, now: Duration) -> Int? {
         if let asked, now - asked < Self.pause { return number }
         asked = now
@@ -114,11 +114,11 @@ private struct SessionsOfMembers {
     }
 }
 
-/// `apus undrain`: takes a drain back.
+/// `apus undrain`.
 struct UndrainCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "undrain",
-        abstract: "Give a drained backend new work again, on every node."
+        abstract: "Resume sending traffic to a drained backend, on every node."
     )
 
     @OptionGroup var admin: AdminOption

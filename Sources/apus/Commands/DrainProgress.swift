@@ -2,17 +2,19 @@ import Control
 import Glibc
 import Statistics
 
-/// What a drained backend still has, in words.
+/// Describes the remaining work of a draining backend.
 struct DrainProgress: Equatable {
     /// Requests, connections and sessions in flight on all nodes.
     let inFlight: Int
     private let keepsSessions: Bool
-    /// Clients with a sticky cookie that came lately, about; nil where that is not known.
+    /// The approximate number of recent clients with a sticky cookie, if known.
     private let sessions: Int?
-    /// When what is left ends, in seconds since 1970; nil for never.
+    /// The deadline of the remaining sessions in Unix seconds, if any.
     private let end: Int?
 
-    /// `sessions`: See ``BackendReport/sessions``, of all members.
+    /// Creates a snapshot.
+    ///
+    /// `sessions` is the cluster-wide ``BackendReport/sessions``.
     init(_ backend: BackendReport, sessions: Int? = nil) {
         self.sessions = backend.keepsSessions ? sessions : nil
         self.inFlight = max(backend.inFlight.local, backend.inFlight.cluster)
@@ -22,7 +24,9 @@ struct DrainProgress: Equatable {
 
     var isWaiting: Bool { self.inFlight > 0 || self.keepsSessions }
 
-    /// The line for an operator; `now` is in seconds since 1970.
+    /// Returns the progress line.
+    ///
+    /// `now` is in Unix seconds.
     func text(now: Int) -> String {
         let until = self.end.map { end in
             let rest = end > now ? " (in \(ReportText.uptime(seconds: Double(end - now))))" : ""
@@ -41,7 +45,7 @@ struct DrainProgress: Equatable {
         return "\(clients), \(until ?? "until it is undrained")"
     }
 
-    /// A time of today by this host's clock; with the day for another one.
+    /// Formats a local time, including the date unless it is today.
     private static func clock(_ seconds: Int) -> String {
         var (moment, now, parts, today) = (time_t(seconds), time(nil), tm(), tm())
         localtime_r(&moment, &parts)

@@ -3,38 +3,43 @@ import Statistics
 
 /// Decides when a drained backend is idle on every node.
 ///
-/// A node that has not heard of the drain yet may still give the backend work, and counts travel too. So the count must
-/// stay zero for a while before it is believed: several times as long as an override and a count take to reach everyone.
-/// A backend of a pool with sticky cookies has its clients until the pool's deadline.
+/// Both the drain and the in-flight counts take time to propagate, so the count must stay at zero for several times
+/// that delay. With sticky cookies, a backend keeps its clients until the pool's deadline.
 struct DrainWait {
     enum Outcome: Equatable {
-        /// Something is in flight, or was a moment ago.
+        /// Requests are in flight, or were a moment ago.
         case waiting(inFlight: Int)
         /// Nothing is in flight anywhere, and nothing will be.
         case idle
-        /// Nothing is in flight as far as is known, but not all members could be told and asked, for this reason.
+        /// The backend appears idle, but some members are unreachable.
+        ///
+        /// Carries the explanation.
         case unheard(String)
-        /// Waiting makes no sense any more, for this reason.
+        /// The backend is gone or no longer draining.
+        ///
+        /// Carries the explanation.
         case ended(String)
     }
 
-    /// How long the count must be zero.
+    /// How long the count must stay at zero.
     static let settling = Duration.seconds(1)
-    /// The same after a member has come back, which has yet to hear of the drain.
+    /// The settle time after a member rejoins, since it has yet to learn of the drain.
     static let returning = Duration.seconds(3)
-    /// Time between two questions to the node.
+    /// The interval for polling the node.
     static let pollMicroseconds: UInt32 = 200_000
 
     private var idleSince: Duration?
     private var pause = Self.settling
     private var missing: [String] = []
 
-    /// Takes in what a node says of the backend, nil when its pool has no such backend, and of the members that are out of reach.
+    /// Processes one poll result.
+    ///
+    /// `backend` is nil if the pool no longer has it.
     mutating func saw(_ backend: BackendReport?, unheard: Unheard = .nobody, now: Duration) -> Outcome {
         guard let backend else { return .ended("is gone from the configuration") }
         guard backend.state == .draining else { return .ended("is not draining any more") }
         if follow(unheard) { idleSince = nil }
-        // Its clients may come again at any moment.
+        // Clients with sticky sessions may return at any time.
         let isIdle = backend.inFlight.cluster == 0 && backend.inFlight.local == 0 && !backend.keepsSessions
         guard isIdle, unheard.doubtful.isEmpty else {
             idleSince = nil
@@ -46,9 +51,7 @@ struct DrainWait {
         return unheard.failure.map(Outcome.unheard) ?? .idle
     }
 
-    /// Notes who is out of reach.
-    ///
-    /// - Returns: Whether somebody has come back since the last look.
+    /// Records the unreachable members, and returns whether any has rejoined since the last poll.
     private mutating func follow(_ unheard: Unheard) -> Bool {
         let before = missing
         missing = (unheard.recent + unheard.old).map { $0.name ?? "" }

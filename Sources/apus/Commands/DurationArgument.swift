@@ -1,7 +1,7 @@
 import ApusConfiguration
 import ArgumentParser
 
-/// A duration as the configuration writes them, above zero.
+/// A positive duration in the configuration's syntax.
 struct DurationArgument: ExpressibleByArgument, Equatable {
     var duration: Duration
 

@@ -3,32 +3,32 @@ import Import
 import Node
 import Terminal
 
-/// `apus import`: makes a configuration of one for another program.
+/// `apus import`: converts another proxy's configuration.
 struct ImportCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
-        abstract: "Make a configuration of one for nginx, HAProxy or Envoy.",
+        abstract: "Convert an nginx, HAProxy or Envoy configuration.",
         discussion: """
-            Prints the configuration, and on standard error each directive that it has not, with what to do instead: \
+            Prints the Apus configuration, and lists unsupported directives with alternatives on standard error: \
             apus import /etc/nginx/nginx.conf >apus.yaml
 
-            apus import ingress PATH... tells what the Ingresses in manifests or folders of them would lose: \
+            apus import ingress PATH... reports unsupported Ingress features in manifest files or directories: \
             kubectl get ingress --all-namespaces --output yaml | apus import ingress -
             """
     )
 
-    @Argument(help: "The files, all for one program; - is standard input.", completion: .file())
+    @Argument(help: "The files, all in the same format; - is standard input.", completion: .file())
     var files: [String]
 
-    @Option(name: .customLong("from"), help: "The program: nginx, haproxy or envoy (default: found out).")
+    @Option(name: .customLong("from"), help: "The format: nginx, haproxy or envoy (default: detected).")
     var product: Product?
 
     func run() throws {
-        // A file of that name is read as it always was.
+        // For backward compatibility, an existing file named "ingress" is imported as a file.
         if files.first == "ingress", product == nil, !IngressImport.isFile("ingress") {
             return try IngressImport.run(Array(files.dropFirst()))
         }
-        // Relative names of files in them belong to the folder of the first.
+        // Relative paths in the files are resolved against the first file's directory.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }
         let importer = Importer(surroundings: HostSurroundings(), checkRegex: Node.validateRegularExpression)
         let outcome: Importer.Outcome

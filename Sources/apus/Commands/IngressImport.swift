@@ -6,9 +6,9 @@ import Kubernetes
 import Node
 import Terminal
 
-/// `apus import ingress`: tells what Ingresses would lose, which need no conversion.
+/// `apus import ingress`: reports unsupported features in Ingresses, which need no conversion.
 enum IngressImport {
-    /// Bytes of one file: all Ingresses of a large cluster.
+    /// The maximum file size, enough for all Ingresses of a large cluster.
     private static let sizeMax = 256 << 20
 
     static func isFile(_ path: String) -> Bool { type(of: path) == S_IFREG }
@@ -18,9 +18,9 @@ enum IngressImport {
         return (followsLinks ? stat(path, &status) : lstat(path, &status)) == 0 ? status.st_mode & S_IFMT : nil
     }
 
-    /// Ends with 1 where an Ingress would not be served as a whole.
+    /// Prints the findings, and exits with 1 if an Ingress would not be fully served.
     static func run(_ paths: [String]) throws {
-        guard !paths.isEmpty else { throw ValidationError("name manifests or folders; - is standard input") }
+        guard !paths.isEmpty else { throw ValidationError("specify manifests or directories; - is standard input") }
         var review = IngressReview()
         var errors: [String] = []
         for path in paths.flatMap({ type(of: $0) == S_IFDIR ? manifests(in: $0) : [$0] }) {
@@ -33,7 +33,7 @@ enum IngressImport {
         }
         let findings = review.findings { Node.validateRegularExpression($0) }
         for finding in findings {
-            Console.print(PlainText.of("\(finding.name): \(finding.faults.isEmpty ? "means the same" : "differs")"))
+            Console.print(PlainText.of("\(finding.name): \(finding.faults.isEmpty ? "compatible" : "differs")"))
             for fault in finding.faults {
                 Console.print(PlainText.of("  \(fault.isWarning ? "warning" : "error"): \(fault.textForAuthor)"))
             }
@@ -41,7 +41,7 @@ enum IngressImport {
         let refused = findings.count { $0.faults.contains { !$0.isWarning } }
         let same = findings.count(where: \.faults.isEmpty)
         Console.print(
-            "\(findings.count) Ingresses: \(same) mean the same, \(findings.count - same - refused) with warnings, "
+            "\(findings.count) Ingresses: \(same) compatible, \(findings.count - same - refused) with warnings, "
                 + "\(refused) with errors"
         )
         Console.printErrors(errors)
@@ -52,7 +52,7 @@ enum IngressImport {
     private static func manifests(in folder: String) -> [String] {
         FileBytes.names(in: folder).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
             let path = "\(folder)/\(name)"
-            // Links to folders may lead in a circle.
+            // Do not follow directory symlinks, which may form a cycle.
             if type(of: path, followsLinks: false) == S_IFDIR { return manifests(in: path) }
             return [".yaml", ".yml", ".json"].contains(where: name.hasSuffix) ? [path] : []
         }

@@ -9,7 +9,7 @@ struct KeygenCommand: ParsableCommand {
         commandName: "keygen",
         abstract: "Print a new 256-bit cluster key in base64.",
         discussion: """
-            A key file holds one key a line. The first one seals, all open. To change keys without a break, add the new \
+            A key file has one key per line. The first encrypts, all decrypt. To rotate without downtime, add the new \
             one at the end on every node, then move it to the top, then remove the old one; reload after each step.
             """
     )
@@ -22,9 +22,9 @@ struct KeygenCommand: ParsableCommand {
         }
     }
 
-    /// A key nobody has seen, as key files hold it.
+    /// Generates a random key in key file format.
     static func newKey() -> String {
-        // The system's generator is getrandom(2) on Linux: fit for keys.
+        // On Linux the system generator uses getrandom(2), which is cryptographically secure.
         var random = SystemRandomNumberGenerator()
         let key = (0..<4).flatMap { _ in withUnsafeBytes(of: random.next() as UInt64) { Array($0) } }
         return Base64.text(of: key)

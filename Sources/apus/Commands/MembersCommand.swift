@@ -10,15 +10,15 @@ struct MembersCommand: ParsableCommand {
         subcommands: [Forget.self]
     )
 
-    /// Members wait for one another for some seconds.
+    /// The connectivity check takes several seconds, because members wait for each other.
     private static let checkTimeout = Duration.seconds(30)
 
     @OptionGroup var admin: AdminOption
 
-    @Flag(help: "Have each member find out whether UDP and TCP pass to each other one; ends with 1 where they do not.")
+    @Flag(help: "Check UDP and TCP connectivity between all members; exit with 1 on failure.")
     var check = false
 
-    @Flag(help: "Print the node's answer as JSON.")
+    @Flag(help: "Print the response as JSON.")
     var json = false
 
     func run() throws {
@@ -42,12 +42,12 @@ struct MembersCommand: ParsableCommand {
             for line in ReportText.paths(report) { Console.print(line) }
         }
         let status = try admin.ask { try $0.status() }
-        // The members have just found out themselves whom they reach.
+        // The check already covered blocked members, so only report missing seeds.
         let missing = status.cluster?.missingSeeds ?? []
         warn(of: missing)
         guard report.isGood, missing.isEmpty else { throw ExitStatus.failed }
         guard status.cluster?.cutOff == true else { return }
-        Console.printError("apus: \(status.name) is alone: no member in cluster.join answers; its log says more")
+        Console.printError("apus: \(status.name) is alone: no member in cluster.join responds; see its log")
         throw ExitStatus.failed
     }
 
@@ -55,12 +55,12 @@ struct MembersCommand: ParsableCommand {
         for trouble in troubles { Console.printError("apus: \(trouble.name) \(trouble.text)") }
     }
 
-    /// `apus members forget`: a member that will not come back is remembered no more.
+    /// `apus members forget`: removes a permanently gone member.
     struct Forget: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "forget",
-            abstract: "Have all nodes forget a member that is dead or has left.",
-            discussion: "Nobody looks for it any more. A process that begins again under its name is a member again."
+            abstract: "Remove a dead or departed member from every node's member list.",
+            discussion: "Nodes stop trying to reach the member. It rejoins if it restarts with the same name."
         )
 
         @OptionGroup var admin: AdminOption

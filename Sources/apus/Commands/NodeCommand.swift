@@ -2,19 +2,19 @@ import ArgumentParser
 import Control
 import Terminal
 
-/// `apus node`: what a whole node does.
+/// `apus node`: drains or undrains a whole node.
 struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node",
-        abstract: "Take a node out of use, and back.",
+        abstract: "Drain or undrain a node.",
         subcommands: [Drain.self, Undrain.self]
     )
 
-    /// `apus node drain`: the node is not ready, and finishes what it does.
+    /// `apus node drain`: marks the node unready while it finishes in-flight work.
     struct Drain: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "drain",
-            abstract: "Make a running node unready, so that the front sends it nothing new."
+            abstract: "Mark a node unready, so that the layer 4 load balancer sends it no new traffic."
         )
 
         @OptionGroup var admin: AdminOption
@@ -25,11 +25,11 @@ struct NodeCommand: ParsableCommand {
         }
     }
 
-    /// `apus node undrain`: takes a drain back.
+    /// `apus node undrain`.
     struct Undrain: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "undrain",
-            abstract: "Let a drained node be ready again."
+            abstract: "Return a drained node to service."
         )
 
         @OptionGroup var admin: AdminOption

@@ -4,23 +4,24 @@ import Logging
 import NIOPosix
 import Terminal
 
-/// `apus page`: the whole cluster in a browser, by any of its nodes.
+/// `apus dashboard`: serves the cluster dashboard through any node.
 struct PageCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "page",
-        abstract: "Show the whole cluster in a browser.",
+        commandName: "dashboard",
+        abstract: "Open the cluster dashboard in a browser.",
         discussion: """
-            Prints a link that works once, opens it where there is a browser, and serves the page on loopback until Ctrl-C. For a \
-            browser on another host, pass the port on: ssh -L 9900:127.0.0.1:9900 HOST apus page --port 9900
-            """
+            Prints a single-use link, opens it if a browser is available, and serves the dashboard on loopback until \
+            Ctrl-C. For a remote host, forward the port: ssh -L 9900:127.0.0.1:9900 HOST apus dashboard --port 9900
+            """,
+        aliases: ["page"]
     )
 
     @OptionGroup var admin: AdminOption
 
-    @Option(help: "The port on loopback. Default: any that is free.")
+    @Option(help: "The loopback port. Default: any free port.")
     var port = 0
 
-    @Flag(help: "Print the link and open no browser.")
+    @Flag(help: "Print the link without opening a browser.")
     var noBrowser = false
 
     func validate() throws {
@@ -49,13 +50,13 @@ struct PageCommand: AsyncParsableCommand {
         try await serving
     }
 
-    /// Ends with the reason when the node cannot tell what the page shows.
+    /// Exits with an error if the node cannot provide the dashboard's data.
     private func check() throws {
         try admin.ask { client in
             do throws(AdminClientError) {
                 _ = try client.get("/v1/cluster?pool=")
             } catch .refused(status: 404, _) {
-                throw AdminClientError.refused(status: 404, message: "it is of an earlier release, which has no page")
+                throw AdminClientError.refused(status: 404, message: "its release has no dashboard; upgrade it")
             }
         }
     }

@@ -10,26 +10,26 @@ struct PasswdCommand: ParsableCommand {
         commandName: "passwd",
         abstract: "Set a user's password in a file for basic_auth.",
         discussion: """
-            The password is asked for, or read as a line from standard input. Its hash is bcrypt's, as htpasswd -B writes it. \
-            A running node reads the file anew by itself.
+            Prompts for the password, or reads a line from standard input, and hashes it with bcrypt like htpasswd -B. \
+            A running node reloads the file automatically.
             """
     )
 
     @Argument(help: "The user's name.")
     var user: String
 
-    @Argument(help: "The file, which is made if there is none. Default: the line is printed.", completion: .file())
+    @Argument(help: "The password file, created if missing. Default: print the entry.", completion: .file())
     var file: String?
 
-    @Flag(help: "Take the user out of the file.")
+    @Flag(help: "Remove the user from the file.")
     var delete = false
 
-    @Option(help: "What a guess costs, 4 to 17: one more takes twice as long.")
+    @Option(help: "The bcrypt cost, 4 to 17; each step doubles the hashing time.")
     var cost = 10
 
     func validate() throws {
         if user.isEmpty || user.hasPrefix("#") || user.contains(where: { $0 == ":" || $0.isNewline }) {
-            throw ValidationError("a user's name has no colon and no line break, and does not begin with #")
+            throw ValidationError("a user name must not be empty, contain a colon or line break, or begin with #")
         }
         if delete, file == nil { throw ValidationError("--delete needs the file") }
         guard (4...17).contains(cost) else { throw ValidationError("--cost must be 4 to 17, got \(cost)") }
@@ -43,7 +43,7 @@ struct PasswdCommand: ParsableCommand {
             }
             let random = (0..<PasswordHash.randomCount).map { _ in UInt8.random(in: .min ... .max) }
             guard let hash = PasswordHash.make(try PasswordPrompt.read(), cost: cost, random: random) else {
-                throw PasswdFailure("the system's libcrypt makes no hashes of bcrypt")
+                throw PasswdFailure("the system's libcrypt does not support bcrypt")
             }
             if file == nil {
                 guard Console.deliver("\(user):\(hash.text)") else {
@@ -68,7 +68,7 @@ struct PasswdCommand: ParsableCommand {
     }
 }
 
-/// Why a password was not set.
+/// An error of `apus passwd`.
 struct PasswdFailure: Error {
     let text: String
 
@@ -77,17 +77,17 @@ struct PasswdFailure: Error {
 
 /// Asks for a new password.
 enum PasswordPrompt {
-    /// The password, which the user types twice and does not see.
+    /// Prompts twice without echo on a terminal, and otherwise reads one line.
     static func read() throws(PasswdFailure) -> [UInt8] {
         guard isatty(STDIN_FILENO) == 1 else { return try checked(readLine(strippingNewline: true)) }
         let first = try ask("New password: ")
-        guard try ask("The same again: ") == first else { throw PasswdFailure("the two differ; nothing was changed") }
+        guard try ask("Retype password: ") == first else { throw PasswdFailure("passwords differ; nothing was changed") }
         return first
     }
 
     private static func ask(_ question: String) throws(PasswdFailure) -> [UInt8] {
         var before = termios()
-        guard tcgetattr(STDIN_FILENO, &before) == 0 else { throw PasswdFailure("the terminal cannot be asked") }
+        guard tcgetattr(STDIN_FILENO, &before) == 0 else { throw PasswdFailure("cannot read terminal settings") }
         var silent = before
         silent.c_lflag &= ~tcflag_t(ECHO)
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent)
@@ -102,13 +102,13 @@ enum PasswordPrompt {
         let password = Array((line ?? "").utf8)
         guard !password.isEmpty else { throw PasswdFailure("a password cannot be empty") }
         guard password.count <= 72 else {
-            throw PasswdFailure("a password has 72 bytes at most: bcrypt does not look at more")
+            throw PasswdFailure("the password exceeds bcrypt's limit of 72 bytes")
         }
         return password
     }
 }
 
-/// A file of users, which is replaced as a whole, so that nobody reads a part of it.
+/// A password file, which is replaced atomically so that readers never see a partial write.
 struct UsersFile {
     private static let sizeMax = 1 << 20
     /// The group that the packaged node runs as, which has to read the file.
@@ -116,7 +116,7 @@ struct UsersFile {
 
     let bytes: [UInt8]
     private let path: String
-    /// What the system says of it; nil where there is none yet.
+    /// The file's `stat` result, or nil if it does not exist yet.
     private let status: stat?
 
     init(_ path: String) throws(PasswdFailure) {
@@ -132,11 +132,11 @@ struct UsersFile {
             status = nil
         }
         guard bytes.count <= Self.sizeMax else {
-            throw PasswdFailure("\(path): is larger than 1 MiB, which no node reads")
+            throw PasswdFailure("\(path): exceeds the 1 MiB limit for password files")
         }
     }
 
-    /// Writes another content in its place, with the same owner and mode.
+    /// Replaces the file's content, preserving its owner and mode.
     func replace(with content: [UInt8]) throws(PasswdFailure) {
         let other = "\(path).new"
         unlink(other)

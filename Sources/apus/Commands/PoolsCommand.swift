@@ -11,7 +11,7 @@ struct PoolsCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminOption
 
-    @Flag(help: "Print the node's answer as JSON.")
+    @Flag(help: "Print the response as JSON.")
     var json = false
 
     func run() throws {

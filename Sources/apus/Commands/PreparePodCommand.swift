@@ -5,11 +5,11 @@ import Kubernetes
 import Node
 import Terminal
 
-/// `apus prepare-pod`: gets from Kubernetes what a node has to know before it starts.
+/// `apus prepare-pod`: fetches the cluster key and zone from Kubernetes before a node starts.
 struct PreparePodCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "prepare-pod",
-        abstract: "Write the cluster's key and the zone for a node in a pod of Kubernetes.",
+        abstract: "Write the cluster key and zone for a node in a Kubernetes pod.",
         discussion: """
             It runs in an init container, and writes cluster.key and pod.yaml, which the configuration includes. \
             A Secret without a key gets a new one.
@@ -19,10 +19,10 @@ struct PreparePodCommand: AsyncParsableCommand {
     @Option(help: "The Secret, in the pod's namespace, that has the cluster's key.")
     var secret: String
 
-    @Option(help: "The Node of Kubernetes that the pod runs on.")
+    @Option(help: "The Kubernetes Node that the pod runs on.")
     var node: String
 
-    @Argument(help: "Where the files are written.", completion: .directory)
+    @Argument(help: "The output directory.", completion: .directory)
     var folder: String
 
     func run() async throws {

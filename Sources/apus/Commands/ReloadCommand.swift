@@ -3,11 +3,11 @@ import Control
 import Glibc
 import Terminal
 
-/// `apus reload`: has a node take its changed configuration.
+/// `apus reload`.
 struct ReloadCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reload",
-        abstract: "Have a running node apply its configuration file, whole or not at all."
+        abstract: "Reload a running node's configuration file atomically."
     )
 
     /// A reload looks up the host names of new backends, and name servers may be slow.
@@ -15,18 +15,18 @@ struct ReloadCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminOption
 
-    @Option(help: "The packaged node's number among those on this host, from 1; in place of --admin.")
+    @Option(help: "The instance number of a packaged node, from 1; replaces --admin.")
     var instance: Int?
 
-    @Option(help: "The node's process: it gets SIGHUP where nobody answers, and logs what is wrong.")
+    @Option(help: "Send SIGHUP to this process ID if the admin API is unreachable; errors then go to its log.")
     var pid: Int32?
 
     func validate() throws {
         if let instance, !(1...1_000).contains(instance) {
             throw ValidationError("--instance must be 1 to 1000, got \(instance)")
         }
-        if let pid, pid < 2 { throw ValidationError("--pid must be a process, got \(pid)") }
-        if admin.given != nil, instance != nil { throw ValidationError("--admin and --instance exclude each other") }
+        if let pid, pid < 2 { throw ValidationError("--pid must be a process ID, got \(pid)") }
+        if admin.given != nil, instance != nil { throw ValidationError("--admin and --instance are mutually exclusive") }
     }
 
     func run() throws {

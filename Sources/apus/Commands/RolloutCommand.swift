@@ -6,23 +6,23 @@ import Glibc
 import Rollouts
 import Terminal
 
-/// `apus rollout`: one configuration for all hosts.
+/// `apus rollout`: distributes a shared configuration to all hosts.
 struct RolloutCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollout",
-        abstract: "Give all hosts a configuration, after trying it on one.",
+        abstract: "Roll out a configuration to all hosts, starting with a canary.",
         subcommands: [Start.self, List.self, Show.self, Diff.self, Back.self],
         defaultSubcommand: Start.self
     )
 
-    /// For answers that wait for other members, or for large files.
+    /// The timeout for requests that wait on other members or transfer large files.
     fileprivate static let timeout = Duration.seconds(60)
 
-    /// `apus rollout start`, or without that word.
+    /// `apus rollout start`, the default subcommand.
     struct Start: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "start",
-            abstract: "Check a file on all nodes, try it on one host, then give it to the others."
+            abstract: "Validate a file on all nodes, apply it to a canary host, then to the rest."
         )
 
         @OptionGroup var admin: AdminOption
@@ -30,13 +30,13 @@ struct RolloutCommand: ParsableCommand {
         @Argument(help: "The shared configuration.", completion: .file(extensions: ["yaml"]))
         var file: String
 
-        @Option(help: "How long the first host is watched; 0s for not at all.")
+        @Option(help: "How long to observe the canary host; 0s skips this.")
         var watch = "1m"
 
-        @Option(help: "How many requests it has to get meanwhile.")
+        @Option(help: "The minimum number of requests that the canary must receive.")
         var requests = 500
 
-        @Option(help: "Why; apus rollout list shows it.")
+        @Option(help: "A note, shown by apus rollout list.")
         var note = ""
 
         func run() throws {
@@ -52,15 +52,15 @@ struct RolloutCommand: ParsableCommand {
     struct Back: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "back",
-            abstract: "End the running rollout, or go back to an earlier configuration."
+            abstract: "Abort the running rollout, or roll back to an earlier revision."
         )
 
         @OptionGroup var admin: AdminOption
 
-        @Argument(help: "The number of that configuration. Default: the one before the present.")
+        @Argument(help: "The revision number. Default: the previous revision.")
         var number: Int?
 
-        @Option(help: "Why; apus rollout list shows it.")
+        @Option(help: "A note, shown by apus rollout list.")
         var note = ""
 
         func run() throws {
@@ -79,12 +79,12 @@ struct RolloutCommand: ParsableCommand {
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
-            abstract: "Show the last rollouts, and what each node serves."
+            abstract: "List recent rollouts and the revision that each node serves."
         )
 
         @OptionGroup var admin: AdminOption
 
-        @Flag(help: "Print the node's answer as JSON.")
+        @Flag(help: "Print the response as JSON.")
         var json = false
 
         func run() throws {
@@ -106,17 +106,17 @@ struct RolloutCommand: ParsableCommand {
 
         @OptionGroup var admin: AdminOption
 
-        @Argument(help: "Its number. Default: the one that is served.")
+        @Argument(help: "The revision number. Default: the current revision.")
         var number: Int?
 
-        @Option(help: "Print this file that came along.")
+        @Option(help: "Print this bundled file instead of the main file.")
         var file: String?
 
         func run() throws {
             let files = try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
             guard let shown = files.first(where: { file == nil || $0.path == file }) else {
                 Console.printError(
-                    PlainText.of("apus: it has no such file, but \(files.map(\.path).joined(separator: ", "))")
+                    PlainText.of("apus: no such file; the revision has \(files.map(\.path).joined(separator: ", "))")
                 )
                 throw ExitStatus.failed
             }
@@ -128,7 +128,7 @@ struct RolloutCommand: ParsableCommand {
             )
             if file == nil, files.count > 1 {
                 Console.printError(
-                    PlainText.of("apus: with it came \(files.dropFirst().map(\.path).joined(separator: ", "))")
+                    PlainText.of("apus: other bundled files: \(files.dropFirst().map(\.path).joined(separator: ", "))")
                 )
             }
         }
@@ -145,12 +145,12 @@ struct RolloutCommand: ParsableCommand {
 
         @Argument(
             help:
-                "One or two numbers or files; one is compared with what is served, and none that with what was before."
+                "Up to two revisions or files. One is compared with the current revision; none shows the last change."
         )
         var versions: [String] = []
 
         func validate() throws {
-            if versions.count > 2 { throw ValidationError("two configurations are compared, got \(versions.count)") }
+            if versions.count > 2 { throw ValidationError("expected at most two arguments, got \(versions.count)") }
         }
 
         func run() throws {
@@ -164,7 +164,7 @@ struct RolloutCommand: ParsableCommand {
                 guard let number = Int(name) else { return try ConfigurationBundle.gather(name).files }
                 return number == 0 ? [] : try admin.ask(timeout: timeout) { try $0.bundle(number) }.files
             }
-            // The first files are compared whatever their names are.
+            // The main files are compared even if their names differ.
             let paths = Set(both.flatMap { $0.dropFirst().map(\.path) }).sorted()
             for pair in [both.map(\.first)]
                 + paths.map({ path in both.map { $0.dropFirst().first { $0.path == path } } })
@@ -180,7 +180,7 @@ struct RolloutCommand: ParsableCommand {
 }
 
 extension ConfigurationBundle {
-    /// Prints what cannot come along, and ends with 1 then.
+    /// Bundles a file and its dependencies, or prints the error and exits with 1.
     fileprivate static func gather(_ path: String) throws -> Self {
         do throws(Fault) {
             return try Self(path: path, in: HostSurroundings(sizeMax: limits.size))
@@ -192,7 +192,7 @@ extension ConfigurationBundle {
 }
 
 extension Rollout.Wish {
-    /// That of the user of this process.
+    /// Creates rollout options attributed to the current user.
     fileprivate init(watch: String, requests: Int, note: String) throws {
         guard let time = Duration(text: watch), time <= .seconds(3_600) else {
             throw ValidationError("--watch must be a duration such as 30s, up to 1h, got \(watch)")

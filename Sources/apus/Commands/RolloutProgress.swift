@@ -3,23 +3,25 @@ import Control
 import Glibc
 import Terminal
 
-/// Prints how a rollout goes on, until its end; the cluster does not need it for that.
+/// Prints a rollout's progress until it ends.
+///
+/// The rollout continues without this process.
 struct RolloutProgress {
-    /// For how long the node may be away, and nodes may take to serve what the end says.
+    /// How long to tolerate an unreachable node, and how long to wait for nodes to converge after the rollout ends.
     private static let patience = (silence: Duration.seconds(120), end: Duration.seconds(20))
 
     let admin: AdminOption
 
-    /// Returns the state in which the rollout has ended.
+    /// Follows the rollout and returns its final state.
     func follow(_ first: RolloutsDocument) throws -> String {
         let client = try admin.client(timeout: .seconds(10))
         for member in first.members where member.part != .takes {
             let node = "\(member.name) on \(member.host)"
-            // One that is silent may take part all the same.
+            // An unresponsive member may still be participating.
             say(
                 member.part == .silent
-                    ? "no answer yet from \(node)"
-                    : "not touched: \(node), which serves \(ReportText.served(by: member))"
+                    ? "no response yet from \(node)"
+                    : "skipped: \(node), which serves its \(ReportText.served(by: member))"
             )
         }
         var (report, told) = (first, -1)
@@ -27,16 +29,16 @@ struct RolloutProgress {
         while true {
             guard let rollout = report.rollouts.first(where: { $0.id == first.id }) else { return "superseded" }
             let begun = rollout.steps.count { $0.began != nil }
-            if told < 0, rollout.state == "running" { say("\(rollout.number): every node checks it") }
+            if told < 0, rollout.state == "running" { say("rollout \(rollout.number): validating on all nodes") }
             for step in stride(from: max(told, 0), to: begun, by: 1) {
                 say(
-                    "\(rollout.number): step \(step + 1) of \(rollout.steps.count): \(rollout.steps[step].hosts.joined(separator: ", "))"
+                    "rollout \(rollout.number): step \(step + 1) of \(rollout.steps.count): \(rollout.steps[step].hosts.joined(separator: ", "))"
                 )
             }
             told = max(told, begun)
             if rollout.state == "running", let other = report.rollouts.first, other.id != rollout.id {
                 say(
-                    "\(rollout.number): superseded by rollout \(other.number) of \(other.by ?? "somebody"), which began at the same time"
+                    "rollout \(rollout.number): superseded by concurrent rollout \(other.number) from \(other.by ?? "unknown")"
                 )
                 return "superseded"
             }
@@ -47,7 +49,7 @@ struct RolloutProgress {
                     return tellEnd(of: rollout, begun: begun, behind: behind)
                 }
             } else if let progress = report.progress, .now - shown >= .seconds(5) {
-                say("\(rollout.number): \(progress)")
+                say("rollout \(rollout.number): \(progress)")
                 shown = .now
             }
             usleep(500_000)
@@ -56,7 +58,7 @@ struct RolloutProgress {
             }
             guard .now - heard < Self.patience.silence else {
                 Console.printError(
-                    "apus: the node does not answer; the cluster goes on, and apus rollout list at another node tells how"
+                    "apus: the node is not responding; the rollout continues, see apus rollout list on another node"
                 )
                 throw ExitStatus.failed
             }
@@ -67,14 +69,14 @@ struct RolloutProgress {
         for reason in rollout.reasons ?? [] { Console.printError(PlainText.of(reason)) }
         for member in behind {
             Console.printError(
-                PlainText.of("\(member.name) is behind: \(member.errors?.first ?? "it has not followed yet")")
+                PlainText.of("\(member.name) is behind: \(member.errors?.first ?? "not yet updated")")
             )
         }
-        let base = rollout.base.map { "\($0)" } ?? "their own files"
+        let base = rollout.base.map { "revision \($0)" } ?? "their local files"
         let end =
             rollout.state == "done"
-            ? "done" : begun == 0 ? "refused; no host has taken it" : "taken back; hosts serve \(base) again"
-        say("\(rollout.number): \(end)")
+            ? "done" : begun == 0 ? "rejected; no host applied it" : "rolled back; hosts serve \(base) again"
+        say("rollout \(rollout.number): \(end)")
         return rollout.state
     }
 

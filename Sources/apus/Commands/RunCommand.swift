@@ -3,18 +3,18 @@ import ArgumentParser
 import Logging
 import Node
 
-/// `apus run`: runs one node until it is told to end.
+/// `apus run`: runs one node until it is signaled to stop.
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "run", abstract: "Run one node.")
 
     @OptionGroup var file: ConfigurationFile
 
-    @Option(help: "The node's number among those that share this host, from 1.")
+    @Option(help: "The node's instance number on this host, from 1.")
     var instance: Int?
 
     func validate() throws { try Self.checkInstance(instance) }
 
-    /// Throws for a number that no instance can have.
+    /// Throws if the instance number is out of range.
     static func checkInstance(_ instance: Int?) throws {
         if let instance, !(1...1_000).contains(instance) {
             throw ValidationError("--instance must be 1 to 1000, got \(instance)")
@@ -42,9 +42,11 @@ struct RunCommand: AsyncParsableCommand {
         try await Self.run(configuration, instance: instance, file: file, started: { clients.forget() })
     }
 
-    /// Runs a node to its end; prints why it failed, and ends with 1.
+    /// Runs a node until it stops.
     ///
-    /// `prepared`: Gets the node right before it runs. `started`: Is called when it has started.
+    /// On failure, prints the error and exits with 1.
+    ///
+    /// `prepared` is called just before the node runs, and `started` once startup completes.
     static func run(
         _ configuration: Configuration,
         instance: Int?,

@@ -4,11 +4,11 @@ import Terminal
 
 /// `apus status`: the state of a running node.
 struct StatusCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "status", abstract: "Show a running node.")
+    static let configuration = CommandConfiguration(commandName: "status", abstract: "Show a node's status.")
 
     @OptionGroup var admin: AdminOption
 
-    @Flag(help: "Print the node's answer as JSON.")
+    @Flag(help: "Print the response as JSON.")
     var json = false
 
     func run() throws {

@@ -5,33 +5,33 @@ import Glibc
 import Statistics
 import Terminal
 
-/// `apus tail`: the requests of all nodes, as they end.
+/// `apus tail`: streams completed requests from all nodes.
 struct TailCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tail",
-        abstract: "Show the requests of all nodes as they end."
+        abstract: "Stream completed requests from all nodes."
     )
 
     private static let pause: useconds_t = 500_000
 
     @OptionGroup var admin: AdminOption
 
-    @Option(help: "Only those for this pool.")
+    @Option(help: "Filter by pool.")
     var pool: String?
 
-    @Option(help: "Only those with this status, such as 404, 5xx or 400-599.")
+    @Option(help: "Filter by status, such as 404, 5xx or 400-599.")
     var status: String?
 
-    @Option(help: "Only those whose path begins so.")
+    @Option(help: "Filter by path prefix.")
     var path: String?
 
-    @Option(help: "Only those of this address or network.")
+    @Option(help: "Filter by client address or network.")
     var client: String?
 
-    @Option(help: "Only those that took this long, such as 250ms.")
+    @Option(help: "Filter by minimum duration, such as 250ms.")
     var slower: String?
 
-    @Option(help: "End by itself after this many seconds.")
+    @Option(help: "Exit after this many seconds.")
     var seconds: Int?
 
     @Flag(help: "Print each request as a line of JSON.")
@@ -62,7 +62,7 @@ struct TailCommand: ParsableCommand {
             if sample.missing != missing, !sample.missing.isEmpty {
                 let names = PlainText.of(sample.missing.joined(separator: ", "))
                 Console.printError(
-                    "apus: without the requests of \(names): silent, of an earlier release, or without a key"
+                    "apus: missing requests from \(names): unresponsive, on an earlier release, or no cluster key"
                 )
             }
             missing = sample.missing

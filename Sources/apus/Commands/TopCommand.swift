@@ -7,9 +7,9 @@ import Terminal
 struct TopCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "top",
-        abstract: "Watch a whole cluster, live.",
+        abstract: "Show live cluster statistics.",
         discussion: """
-            Draws each second until q or Ctrl-C. Not on a terminal it prints plain text, one view after the other. apus page \
+            Refreshes every second until q or Ctrl-C. Without a terminal, prints plain text snapshots. apus dashboard \
             shows the same and more in a browser.
             """
     )
@@ -18,22 +18,22 @@ struct TopCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminOption
 
-    @Option(help: "End by itself after this many seconds.")
+    @Option(help: "Exit after this many seconds.")
     var seconds: Int?
 
-    @Flag(help: "Print one view as plain text and end.")
+    @Flag(help: "Print one plain text snapshot and exit.")
     var once = false
 
     func validate() throws {
         if let seconds, !(1...86_400).contains(seconds) {
             throw ValidationError("--seconds must be 1 to 86400, got \(seconds)")
         }
-        if once, seconds != nil { throw ValidationError("--once and --seconds exclude each other") }
+        if once, seconds != nil { throw ValidationError("--once and --seconds are mutually exclusive") }
     }
 
     func run() throws {
         var source = TopSource()
-        // The first question must be answered: else there is nothing to watch.
+        // The first request must succeed, or there is nothing to show.
         let first = try admin.ask { try source.read($0) }
         if once || !Console.isTerminal {
             try printViews(first, source)
@@ -45,7 +45,7 @@ struct TopCommand: ParsableCommand {
         }
     }
 
-    /// Plain views, a second apart.
+    /// Prints a plain text snapshot every second.
     private func printViews(_ first: Overview, _ source: TopSource) throws {
         var (now, source) = (first, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
@@ -58,7 +58,7 @@ struct TopCommand: ParsableCommand {
         }
     }
 
-    /// Live views; a node that does not answer for a while is worth watching too.
+    /// Redraws the screen every second, and keeps going while the node is unreachable.
     private func drawViews(_ first: Overview, _ source: TopSource) throws {
         let client = try admin.client(timeout: .seconds(2))
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
@@ -77,9 +77,9 @@ struct TopCommand: ParsableCommand {
         }
     }
 
-    /// Waits in short steps, so that a signal or a key ends it soon.
+    /// Sleeps in short steps so that a signal or key press interrupts promptly.
     ///
-    /// Returns whether to go on.
+    /// Returns false if interrupted.
     private static func sleep(until end: ContinuousClock.Instant) -> Bool {
         while !Interrupt.isRequested, !Screen.isLeaveWanted {
             let rest = end - .now

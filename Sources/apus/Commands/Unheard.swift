@@ -1,76 +1,79 @@
 import Control
 import Terminal
 
-/// The members that an operator's decision does not reach now, by what the asked node tells of its cluster.
+/// The members that an override cannot currently reach, according to the queried node.
 struct Unheard: Equatable {
-    /// A member, or the others as a whole.
+    /// One unreachable member, or all seeds collectively.
     struct Member: Equatable {
-        /// Its name; nil for all that the asked node does not find.
+        /// The member's name, or nil for all the seeds that the node cannot find.
         var name: String?
-        /// For how long nobody has reached it, in seconds; nil when that is not known.
+        /// How long the member has been unreachable, if known.
         var seconds: Double?
     }
 
-    /// Who is out of reach for longer than this is taken to be gone: such members are remembered for a day, and scripts must not
-    /// fail for that long.
+    /// Seconds after which an unreachable member is presumed gone.
+    ///
+    /// Dead members are remembered for a day, and scripts must not fail for that long.
     static let lately = 600.0
-    /// Up to this many members, each one tells every other one its load many times a second.
+    /// The largest cluster in which every member sends its load to every other several times a second.
     private static let talkativeMax = 64
-    /// Seconds for which a member is waited for that has sent nothing since the decision; then it is known to be out of reach.
+    /// Seconds to wait for a member that has sent nothing since the override.
+    ///
+    /// By then an unreachable one has been detected.
     private static let patience = 10.0
-    /// Members that a line names, at most.
+    /// The maximum number of members named in one message.
     private static let namesMax = 5
 
-    /// Out of reach for a short time: they may go on serving by what they knew before.
+    /// Recently lost members, which may still be serving with stale state.
     private(set) var recent: [Member] = []
-    /// Out of reach for long: most likely they do not serve any more.
+    /// Long-lost members, which have most likely stopped serving.
     private(set) var old: [Member] = []
-    /// Members that may be out of reach, which turns out within seconds.
+    /// Members that may be unreachable, which will be known within seconds.
     private(set) var doubtful: [String] = []
-    /// Why the asked node itself reaches nobody; nil when it does, or nobody is to be reached.
+    /// The reason the queried node is itself isolated, if it is.
     private(set) var isolation: String?
 
-    /// Everybody hears of it.
+    /// No member is unreachable.
     static let nobody = Unheard()
 
     private init() {}
 
-    /// Finds out who does not hear of a decision.
+    /// Determines which members an override does not reach.
     ///
     /// - Parameters:
-    ///   - members: The members as the asked node sees them.
-    ///   - status: The asked node.
-    ///   - seconds: Time since the decision, where it matters whether a member has sent anything since; else nil.
+    ///   - members: The queried node's member list.
+    ///   - status: The queried node's status.
+    ///   - seconds: The time since the override, to detect members that have been silent since. Nil skips that check.
     init(_ members: [MemberReport], _ status: StatusReport, since seconds: Double? = nil) {
         guard let cluster = status.cluster else { return }
         guard members.contains(where: \.isOwn) else {
             isolation =
-                "\(status.name) is no member of its cluster now: it begins, or another node has its name (see its log)"
+                "\(status.name) is not a cluster member now: it is starting or has a name conflict (see its log)"
             return
         }
         for member in members {
             switch member.state {
             case .dead:
-                // The member's last report is older than the finding that it is dead, so the longer time counts.
+                // The last report predates the dead verdict, so use the longer time.
                 let one = Member(
                     name: member.name,
                     seconds: [member.goneSeconds, member.ageSeconds].compactMap { $0 }.max()
                 )
-                // Without a time, the asked node started after the member's end, or is of an earlier release.
+                // The time is unknown if the queried node started after the member died, or runs an older release.
                 if let seconds = one.seconds, seconds < Self.lately { recent.append(one) } else { old.append(one) }
             case .suspect: doubtful.append(member.name)
             case .alive: if Self.isSilent(member, of: members.count, since: seconds) { doubtful.append(member.name) }
             case .left: break
             }
         }
-        // A node that is alone because all other members have left has nobody else to tell.
+        // If all other members have left, there is no one to notify.
         guard cluster.cutOff == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, seconds: status.uptimeSeconds)
         if status.uptimeSeconds < Self.lately { recent.append(others) } else { old.append(others) }
     }
 
-    /// Whether a member that counts as living may have been cut off a moment ago.
+    /// Whether a member still considered alive may have just been cut off.
     private static func isSilent(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
         guard let seconds, seconds < patience, count <= talkativeMax, !member.isOwn, !member.tcpOnly else {
             return false
@@ -78,33 +81,33 @@ struct Unheard: Equatable {
         return member.ageSeconds.map { $0 > seconds } ?? true
     }
 
-    /// The warnings for an operator who did not ask to wait.
+    /// The warnings to print when the command does not wait.
     var warnings: [String] {
-        if let isolation { return ["\(isolation); no other node is told"] }
+        if let isolation { return ["\(isolation); no other node was notified"] }
         var lines: [String] = []
-        if !recent.isEmpty { lines.append("not told: \(Self.text(recent)). \(Self.remedy(recent))") }
+        if !recent.isEmpty { lines.append("not notified: \(Self.text(recent)). \(Self.remedy(recent))") }
         if !doubtful.isEmpty {
             let names = doubtful.prefix(Self.namesMax).joined(separator: ", ")
-            lines.append("perhaps not told: \(names). No answer for a moment; apus members shows what becomes of that")
+            lines.append("possibly not notified: \(names). No recent response; check apus members")
         }
         return lines + warningOfOld
     }
 
-    /// What an operator is told of members that are out of reach for long.
+    /// The warning about members that are presumed gone.
     var warningOfOld: [String] {
-        old.isEmpty ? [] : ["not told, and taken to be gone: \(Self.text(old)). \(Self.remedy(old))"]
+        old.isEmpty ? [] : ["not notified, presumed gone: \(Self.text(old)). \(Self.remedy(old))"]
     }
 
-    /// Why waiting cannot end well; nil when it can.
+    /// The reason a drain cannot be confirmed cluster-wide, if any.
     var failure: String? {
-        if let isolation { return "\(isolation); no other node could be told or asked" }
+        if let isolation { return "\(isolation); no other node could be reached" }
         guard !recent.isEmpty else { return nil }
-        return "could not tell or ask \(Self.text(recent)), which may go on sending requests. \(Self.remedy(recent))"
+        return "could not reach \(Self.text(recent)), which may still be sending requests. \(Self.remedy(recent))"
     }
 
     private static func text(_ members: [Member]) -> String {
         let shown = members.prefix(namesMax).map { member in
-            let time = member.seconds.map { ", out of reach for \(ReportText.uptime(seconds: $0))" } ?? ""
+            let time = member.seconds.map { ", unreachable for \(ReportText.uptime(seconds: $0))" } ?? ""
             return (member.name ?? "the other members in cluster.join") + time
         }
         let more = members.count > namesMax ? ["and \(members.count - namesMax) more"] : []
@@ -112,22 +115,20 @@ struct Unheard: Equatable {
     }
 
     private static func remedy(_ members: [Member]) -> String {
-        guard let name = members.first?.name else { return "They hear of it once one of them answers" }
+        guard let name = members.first?.name else { return "They will sync once one of them responds" }
         return members.count == 1
-            ? "It hears of it once it is back; if it is gone for good: apus members forget \(name)"
-            : "They hear of it once they are back; for each that is gone for good: apus members forget NAME"
+            ? "It will sync when it returns; if it is gone for good: apus members forget \(name)"
+            : "They will sync when they return; for each that is gone for good: apus members forget NAME"
     }
 }
 
 extension AdminOption {
-    /// Asks the node which members do not hear of what was just decided.
-    ///
-    /// `time`: Since the decision.
+    /// Queries the node for the members that an override made `time` ago has not reached.
     func unheard(since time: Duration) throws -> Unheard {
         try ask { Unheard(try $0.members(), try $0.status(), since: time / .seconds(1)) }
     }
 
-    /// Says on standard error which members did not hear of what was just decided; what was asked for is done all the same.
+    /// Warns on stderr about members that the latest override has not reached, without failing the command.
     func warnOfUnheard() {
         guard let client = try? client(), let members = try? client.members(), let status = try? client.status() else {
             return

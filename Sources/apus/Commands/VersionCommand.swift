@@ -2,7 +2,7 @@ import ArgumentParser
 import Control
 import Terminal
 
-/// `apus version`: what this binary is.
+/// `apus version`.
 struct VersionCommand: ParsableCommand {
     static let configuration = CommandConfiguration(commandName: "version", abstract: "Print version and build.")
 

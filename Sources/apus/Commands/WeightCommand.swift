@@ -3,7 +3,7 @@ import Control
 import Statistics
 import Terminal
 
-/// `apus weight`: a backend's weight, on every node.
+/// `apus weight`: overrides a backend's weight on every node.
 struct WeightCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "weight",
@@ -15,26 +15,26 @@ struct WeightCommand: ParsableCommand {
     @Argument(help: "The backend, as POOL/BACKEND.")
     var target: BackendTarget
 
-    @Argument(help: "The weight, 0 to 256; 0 takes no work.")
+    @Argument(help: "The weight, 0 to 256; 0 receives no traffic.")
     var weight: Int?
 
     @Flag(help: "Return to the configured weight.")
     var reset = false
 
-    @Option(help: "Return to the configured weight after this time by itself, such as 1h.")
+    @Option(help: "Return to the configured weight automatically after this time, such as 1h.")
     var expires: DurationArgument?
 
-    @Flag(help: "Keep the weight even when the list that the backend comes from leaves it out for a while.")
+    @Flag(help: "Keep the weight even if the backend temporarily leaves service discovery.")
     var keep = false
 
     func validate() throws {
-        if keep, reset || expires != nil { throw ValidationError("--keep goes with a weight, and not with --expires") }
+        if keep, reset || expires != nil { throw ValidationError("--keep requires a weight and excludes --expires") }
         switch (weight, reset) {
         case (nil, false): throw ValidationError("a weight or --reset is needed")
-        case (.some, true): throw ValidationError("a weight and --reset exclude each other")
+        case (.some, true): throw ValidationError("a weight and --reset are mutually exclusive")
         case (let weight?, false) where !(0...256).contains(weight):
             throw ValidationError("the weight must be 0 to 256, got \(weight)")
-        case (nil, true) where expires != nil: throw ValidationError("--expires goes with a weight")
+        case (nil, true) where expires != nil: throw ValidationError("--expires requires a weight")
         default: break
         }
     }

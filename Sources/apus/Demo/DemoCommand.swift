@@ -2,18 +2,18 @@ import ArgumentParser
 import Demo
 import Terminal
 
-/// `apus demo`: a cluster of three nodes, backends with their weaknesses and clients, as processes on loopback.
+/// `apus demo`: runs three nodes, imperfect backends and a load generator as processes on loopback.
 struct DemoCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "demo",
         abstract: "Watch a cluster of three nodes balance real traffic over four backends on this machine.",
         discussion: """
-            A weight is changed, a backend is drained, a node is killed and comes back; at last the same traffic goes to \
-            the same nodes without a cluster, for comparison. All of it needs about 50 seconds.
+            A weight is changed, a backend is drained, a node is killed and comes back; then the same traffic goes to \
+            the same nodes without a cluster, for comparison. This takes about 50 seconds.
             """
     )
 
-    @Option(help: "End after this many seconds, with a summary.")
+    @Option(help: "Exit after this many seconds, with a summary.")
     var seconds: Int?
 
     func validate() throws {
@@ -26,7 +26,7 @@ struct DemoCommand: ParsableCommand {
         do {
             try Demo.run(seconds: seconds, clusterKey: KeygenCommand.newKey())
         } catch {
-            // What a process said before it failed is several lines.
+            // The error includes the failed process's multi-line log.
             Console.printErrors("apus: demo: \(error)".split(separator: "\n").map(String.init))
             throw ExitStatus.failed
         }

@@ -1,8 +1,10 @@
 import Glibc
 
-/// What the kernel tells in /proc.
+/// Helpers for reading /proc.
 extension HostSurroundings {
-    /// A file of the kernel, whose size is not known before it is read; empty where this user may not read it.
+    /// Reads a /proc file, whose size is unknown in advance.
+    ///
+    /// Returns an empty string if access is denied.
     static func kernelText(of path: String) -> String {
         guard let file = fopen(path, "re") else { return "" }
         defer { fclose(file) }
@@ -12,13 +14,13 @@ extension HostSurroundings {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Whether a process runs this program, which an operator may have under another name.
+    /// Whether a process runs Apus, possibly under this executable's custom name.
     static func isNode(_ process: Int) -> Bool {
         let name = self.kernelText(of: "/proc/\(process)/comm")
         return name == "apus\n" || name == self.kernelText(of: "/proc/self/comm")
     }
 
-    /// What a descriptor of a process stands for, such as `socket:[123]`; nil where this user may not see it.
+    /// Returns the target of a descriptor link, such as `socket:[123]`, or nil if access is denied.
     static func link(_ path: String) -> String? {
         var buffer = [CChar](repeating: 0, count: 64)
         let count = readlink(path, &buffer, buffer.count)

@@ -1,18 +1,20 @@
 import ApusConfiguration
 import Glibc
 
-/// Finds out whether a node that begins now could listen at an address, and who keeps it from that.
+/// Checks whether a node could bind an address now, and identifies the process that holds it.
 struct ListeningPorts {
-    /// The configuration that is checked: a node that runs with it has the addresses already.
+    /// The configuration file being checked.
+    ///
+    /// A node already running with it is not a conflict.
     let file: String
-    /// Whether an address that is taken is an error.
+    /// Whether a conflict is an error instead of a warning.
     let isStrict: Bool
 
-    /// What is in the way; nil when nothing is.
+    /// Returns the problem that prevents binding, if any.
     func obstacle(at address: Endpoint, for use: SharedHost.AddressUse) -> FileProblem? {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
-            // Who may not see the process does not see systemd either.
+            // Skip holders that this user cannot see, since one of them may be systemd.
             let others = PortHolder.all(of: port, isUDP: false).filter { $0.isSeen && !$0.isSystemd }
             return others.first { !$0.runs(self.file) }.map { self.problem($0.text) }
         }
@@ -24,9 +26,9 @@ struct ListeningPorts {
             }
             return self.problem(other.text)
         case EACCES where port < 1_024 && getuid() == 0:
-            // The service has no rights that this process gave up.
+            // The service lacks the same privileges that this process dropped.
             return FileProblem(
-                "the service may not take ports below 1024; let systemd hold it, and name its socket unit's "
+                "the service may not bind ports below 1024; let systemd hold it, and name its socket unit's "
                     + "FileDescriptorName= with socket",
                 isWarning: !self.isStrict
             )
@@ -36,12 +38,12 @@ struct ListeningPorts {
 
     private func problem(_ holder: String) -> FileProblem {
         FileProblem(
-            "taken by \(holder), so a node cannot start now; end that, or choose another port",
+            "taken by \(holder), so a node cannot start now; stop it, or choose another port",
             isWarning: !self.isStrict
         )
     }
 
-    /// Takes an address for a moment, without listening; returns why that fails, or 0.
+    /// Briefly binds an address without listening, and returns the `errno` or 0.
     private static func bind(_ host: String, _ port: Int, isUDP: Bool) -> CInt {
         var hints = addrinfo()
         hints.ai_flags = AI_NUMERICHOST | AI_PASSIVE
@@ -52,7 +54,7 @@ struct ListeningPorts {
         let descriptor = socket(info.ai_family, info.ai_socktype | CInt(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return 0 }
         defer { close(descriptor) }
-        // Connections that have ended do not keep a node from listening.
+        // Connections in TIME_WAIT do not prevent a node from listening.
         var isReused: CInt = isUDP ? 0 : 1
         setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &isReused, socklen_t(MemoryLayout<CInt>.size))
         return Glibc.bind(descriptor, info.ai_addr, info.ai_addrlen) == 0 ? 0 : errno

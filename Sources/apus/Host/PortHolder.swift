@@ -1,30 +1,30 @@
 import Glibc
 
-/// A process that listens at a port, as the kernel tells it in /proc.
+/// A process that listens on a port, according to /proc.
 struct PortHolder {
-    /// The process; nil when this user may not see it.
+    /// The process ID, or nil if it is not visible to this user.
     private var process: Int?
     private var name = ""
     private var user: uid_t
 
     var isSeen: Bool { self.process != nil }
-    /// Whether it is the service manager, which listens for others.
+    /// Whether the holder is systemd, which listens on behalf of services.
     var isSystemd: Bool { self.process == 1 }
 
-    /// Who it is, for operators.
+    /// A description of the holder for messages.
     var text: String {
         if let process { return "\(self.name) (process \(process))" }
-        return "a program of "
+        return "a process owned by "
             + (getpwuid(self.user).map { String(cString: $0.pointee.pw_name) } ?? "user \(self.user)")
     }
 
-    /// Whether it is a node with this configuration, or one that this user may not see.
+    /// Whether the holder is a node using this file, or an invisible process of the `apus` user.
     func runs(_ file: String) -> Bool {
         guard let process else { return getpwnam("apus")?.pointee.pw_uid == self.user }
         guard HostSurroundings.isNode(process) else { return false }
         let host = HostSurroundings()
         let folder = host.identity(of: "/proc/\(process)/cwd")
-        // Behind the program and `run`: options, their values, and perhaps the file.
+        // Skip the program name and `run`, leaving options, their values and possibly the file.
         let words = HostSurroundings.kernelText(of: "/proc/\(process)/cmdline").split(separator: "\0").dropFirst(2)
             .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
         let files = words.map { $0.hasPrefix("/") ? $0 : "\(folder)/\($0)" }.filter(Self.isFile)
@@ -37,9 +37,9 @@ struct PortHolder {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
-    /// All that listen at a port, each once.
+    /// Returns the distinct processes that listen on a port.
     static func all(of port: Int, isUDP: Bool) -> [Self] {
-        // Only root sees the sockets of others.
+        // Only root can see other users' sockets.
         let user = geteuid()
         let isRaised = user != getuid() && seteuid(getuid()) == 0
         defer { if isRaised { seteuid(user) } }
@@ -55,12 +55,12 @@ struct PortHolder {
             let name = HostSurroundings.kernelText(of: "/proc/\(process)/comm").filter { !$0.isNewline }
             holders.append(Self(process: process, name: name, user: user))
         }
-        // What systemd holds for a node's socket is the node's, too; it is the first process.
+        // With socket activation both systemd (PID 1) and the node hold the socket, so report only the node.
         if holders.count > 1 { holders.removeAll { $0.process == 1 } }
         return holders + owners.filter { !seen.contains($0.key) }.map { Self(process: nil, user: $0.value) }
     }
 
-    /// The sockets that listen at a port, as links in /proc name them, with their users.
+    /// Returns the owner of each socket listening on a port, keyed by its /proc link target.
     private static func sockets(of port: Int, isUDP: Bool) -> [String: uid_t] {
         var owners: [String: uid_t] = [:]
         for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {

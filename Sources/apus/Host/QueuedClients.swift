@@ -1,16 +1,16 @@
 import Glibc
 import Synchronization
 
-/// Clients that wait in the queues of sockets that systemd holds, while no instance can start.
+/// Rejects clients in the backlog of systemd's sockets when no instance can start.
 ///
-/// The sockets stay open, so clients could connect and would hear nothing. A node that cannot start answers them before it ends, and
-/// systemd starts the next one soon.
+/// systemd keeps the sockets open, so clients would connect and hang. A node that fails to start responds to them
+/// before it exits, and systemd soon starts another.
 final class QueuedClients: Sendable {
-    /// For how long clients may still send the beginning of their requests, in milliseconds.
+    /// How long to wait for clients to start sending a request, in milliseconds.
     private static let patience: CInt = 200
-    /// Clients that are answered at a time.
+    /// The number of clients accepted per batch.
     private static let countMax = 512
-    /// An instance that is older than this is no attempt to start, but serves.
+    /// Seconds after which an instance counts as serving instead of starting.
     private static let startTime = 5.0
     private static let answer = Array(
         """
@@ -21,14 +21,14 @@ final class QueuedClients: Sendable {
 
     private let sockets: Mutex<[CInt]>
 
-    /// The sockets that this process was started with; they stay open until ``forget()``, whoever closes them elsewhere.
+    /// Duplicates the inherited sockets, so they stay open until ``releaseSockets()`` even if closed elsewhere.
     convenience init() {
         let isMeant = getenv("LISTEN_PID").flatMap { pid_t(String(cString: $0)) } == getpid()
         let count = isMeant ? getenv("LISTEN_FDS").flatMap { CInt(String(cString: $0)) } ?? 0 : 0
         self.init((0..<max(0, min(count, 64))).map { fcntl(3 + $0, F_DUPFD_CLOEXEC, 3) })
     }
 
-    /// Takes over listening sockets.
+    /// Takes ownership of listening sockets.
     init(_ sockets: [CInt]) {
         let listening = sockets.filter { socket in
             var (isListening, size) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
@@ -41,7 +41,7 @@ final class QueuedClients: Sendable {
 
     deinit { self.forget() }
 
-    /// The node serves.
+    /// Closes the duplicates, which are not needed once the node is serving.
     func forget() {
         self.sockets.withLock { sockets in
             for socket in sockets { close(socket) }
@@ -49,7 +49,7 @@ final class QueuedClients: Sendable {
         }
     }
 
-    /// Answers 503 to all that wait and speak HTTP, and closes the connections of all others; unless another instance serves them.
+    /// Sends 503 to queued HTTP clients and disconnects the others, unless another instance serves the sockets.
     func refuse() {
         defer { self.forget() }
         let sockets = self.sockets.withLock { $0 }
@@ -84,13 +84,13 @@ final class QueuedClients: Sendable {
     private static func answer(_ client: CInt) {
         var buffer = [UInt8](repeating: 0, count: 65_536)
         let count = recv(client, &buffer, buffer.count, 0)
-        // Methods are in capitals; a handshake of TLS is not.
+        // An HTTP method starts with an uppercase letter, and a TLS handshake does not.
         guard count > 0, (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains(buffer[0]) else { return }
         _ = send(client, Self.answer, Self.answer.count, CInt(MSG_NOSIGNAL))
         shutdown(client, CInt(SHUT_WR))
     }
 
-    /// Whether another instance has one of the sockets and is more than an attempt to start.
+    /// Whether another instance that is past startup holds one of the sockets.
     private static func areServedElsewhere(_ sockets: [CInt]) -> Bool {
         let own = Set(sockets.compactMap { HostSurroundings.link("/proc/self/fd/\($0)") })
         let uptime = Self.words(of: "/proc/uptime").first.flatMap { Double($0) } ?? 0
@@ -98,7 +98,7 @@ final class QueuedClients: Sendable {
             let process = folder.dropLast("/fd".count)
             guard process != "/proc/\(getpid())", let number = Int(process.dropFirst("/proc/".count)),
                 HostSurroundings.isNode(number),
-                // The name is in brackets and may have spaces; the time of the start is the 20th field after it.
+                // The start time is the 20th field after the name, which is in parentheses and may contain spaces.
                 let start = Self.words(of: "\(process)/stat").dropFirst(21).first.flatMap({ Double($0) }),
                 uptime - start / Double(sysconf(CInt(_SC_CLK_TCK))) > Self.startTime
             else { return false }

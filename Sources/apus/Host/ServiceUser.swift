@@ -5,12 +5,12 @@ struct ServiceUser {
     private static let unit = "apus@.service"
 
     let name: String
-    /// Folders that its processes do not see.
+    /// The directories that systemd's sandboxing hides from the service.
     let hiddenFolders: [String]
     private let user: uid_t
     private let group: gid_t
 
-    /// Nil without systemd, and where the units name no user or one that this host does not have.
+    /// Returns nil without systemd, or if the units name no existing user.
     init?(in folders: [String] = ["/usr/lib/systemd/system", "/run/systemd/system", "/etc/systemd/system"]) {
         guard access("/run/systemd/system", F_OK) == 0 else { return nil }
         let host = HostSurroundings()
@@ -31,9 +31,9 @@ struct ServiceUser {
             + (isOn("PrivateTmp") ? ["/tmp", "/var/tmp"] : [])
     }
 
-    /// Goes on with the rights of this user, so that files and ports are found as the service finds them.
+    /// Switches the effective user and groups, so that files and ports are checked with the service's permissions.
     ///
-    /// - Returns: Whether this process may do that.
+    /// - Returns: Whether the switch succeeded.
     func act() -> Bool {
         geteuid() == 0 && initgroups(self.name, self.group) == 0 && setegid(self.group) == 0 && seteuid(self.user) == 0
     }

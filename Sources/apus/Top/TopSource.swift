@@ -1,22 +1,21 @@
 import Control
 import Statistics
 
-/// Asks a node for what `apus top` shows.
+/// Fetches the data for `apus top`.
 ///
-/// Nodes of earlier releases report no rates: these are computed from what their counters gained since the last question, for the
-/// traffic of that node alone.
+/// Older releases report no rates, so these are computed from counter deltas between polls and cover only that node.
 struct TopSource {
-    /// What a node of an earlier release reported, and when.
+    /// A timestamped report from a node on an older release.
     private struct Moment {
         var time: ContinuousClock.Instant
         var pools: [PoolReport]
     }
 
     private var before: Moment?
-    /// The top lists as of the last question; nil where the node does not show them.
+    /// The top lists from the last poll, or nil if the node does not expose them.
     private(set) var top: TopReport?
 
-    /// Asks; throws when the node does not answer.
+    /// Polls the node, and throws if it does not respond.
     mutating func read(_ client: AdminClient) throws(AdminClientError) -> Overview {
         do {
             let overview = try client.cluster()

@@ -3,9 +3,9 @@ import Control
 import Statistics
 import Terminal
 
-/// What `apus top` shows of a cluster at a moment, in lines that fit their terminal without cutting a value off.
+/// Renders one `apus top` snapshot as lines that fit the terminal without truncating values.
 struct TopView {
-    /// Columns that a terminal has at least.
+    /// The minimum terminal width.
     static let columnsMin = 80
 
     private let now: Overview
@@ -28,10 +28,10 @@ struct TopView {
                 style: .heading
             )
         ]
-        lines += now.silent.map { ScreenLine(text: "\($0) does not answer: its numbers are missing", style: .alarm) }
+        lines += now.silent.map { ScreenLine(text: "\($0) is not responding: statistics missing", style: .alarm) }
         if !now.older.isEmpty {
             let names = now.older.joined(separator: ", ")
-            lines += wrapped("of earlier releases, which tell no numbers: \(names)").map {
+            lines += wrapped("no statistics from nodes on earlier releases: \(names)").map {
                 ScreenLine(text: $0, style: .warning)
             }
         }
@@ -54,7 +54,7 @@ struct TopView {
                 let state = member.isLiving ? ReportText.readiness(of: member) : member.state.rawValue
                 let name = [ReportText.name(of: member), member.zone].compactMap(\.self).joined(separator: "  ")
                 let word = state == "yes" ? "ready" : state == "no" ? "not ready" : state
-                // Its last report is not part of the sums.
+                // Such a member's last report is not included in the totals.
                 let isMissing = !member.isLiving || now.silent.contains(member.name)
                 let rate = isMissing ? "-" : Self.number(member.requestsPerSecond)
                 let numbers = ["", rate, "", "", isMissing ? "-" : "\(member.inFlight)"]
@@ -77,7 +77,7 @@ struct TopView {
                 )
                 let waiting =
                     pool.waiting == 0
-                    ? [] : [ScreenLine(text: "    \(pool.waiting) wait for a backend", style: .warning)]
+                    ? [] : [ScreenLine(text: "    \(pool.waiting) waiting for a backend", style: .warning)]
                 return own + waiting + pool.backends.flatMap(backendLines)
             }
     }
@@ -101,10 +101,12 @@ struct TopView {
     /// Widths of the numbers' columns: weight, rate, failures, duration, in flight.
     private static let widths = [8, 6, 6, 6, 6]
     private static let stateWidth = 9
-    /// What the name's column has, less one column of the terminal: see ``Screen``.
+    /// The width of the name column, leaving the last terminal column free (see ``Screen``).
     private var nameWidth: Int { columns - 1 - Self.stateWidth - 2 - Self.widths.reduce(0) { $0 + $1 + 1 } }
 
-    /// A line of a table; a name that is longer than its column has a line of its own.
+    /// Formats a table row.
+    ///
+    /// A name that exceeds its column goes on a separate line.
     private func line(_ name: String, _ state: String, _ numbers: [String], style: ScreenLine.Style) -> [ScreenLine] {
         let name = PlainText.of(name)
         let isLong = name.count > nameWidth
@@ -116,7 +118,7 @@ struct TopView {
         ]
     }
 
-    /// A text in as many lines as it needs, all of them as far in as the first.
+    /// Wraps text to the terminal width, keeping its indentation.
     private func wrapped(_ text: String) -> [String] {
         let text = PlainText.of(text)
         let indent = String(text.prefix { $0 == " " })
@@ -124,7 +126,7 @@ struct TopView {
         var lines: [String] = []
         while rest.count > columns - 1 {
             let part = rest.prefix(columns - 1)
-            // At a space where there is one, behind the text's beginning.
+            // Break at a space in the second half of the line, if there is one.
             let end = part.dropFirst(columns / 2).lastIndex(of: " ") ?? part.endIndex
             lines.append(String(rest[..<end]))
             rest = Substring(indent + rest[end...].drop { $0 == " " })
@@ -146,7 +148,7 @@ struct TopView {
         [number(traffic.requestsPerSecond), share(of: traffic), duration(traffic.slowest), "\(traffic.inFlight)"]
     }
 
-    /// A rate in at most six signs.
+    /// Formats a rate in at most six characters.
     static func number(_ value: Double) -> String {
         guard value.isFinite, value > 0 else { return "0" }
         if value < 0.05 { return "<0.1" }
@@ -157,11 +159,11 @@ struct TopView {
         return ">99G"
     }
 
-    /// The part of requests that failed.
+    /// Formats the percentage of failed requests.
     private static func share(of traffic: Tally) -> String {
         guard traffic.failures > 0 else { return "0%" }
         guard traffic.requests > 0 else { return "-" }
-        // Of the same rates as on the page, so that both round alike.
+        // Use the same rates as the dashboard, so that both round identically.
         let share = min(100, traffic.failuresPerSecond / traffic.requestsPerSecond * 100)
         return share < 0.1 ? "<0.1%" : share < 9.95 ? tenths(share) + "%" : "\(Int(clamping: share.rounded()))%"
     }

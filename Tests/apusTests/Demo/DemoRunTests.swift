@@ -8,40 +8,40 @@ import Testing
 
 @Suite("The whole demo, with real processes", .serialized)
 struct DemoRunTests {
-    @Test("four seconds end with a summary, without failures, and with nothing left behind")
+    @Test("a four-second run prints a summary, has no failures and cleans up")
     func wholeRun() throws {
         let demo = try RunningDemo(["--seconds", "4"])
         #expect(demo.awaitEnd(within: .seconds(60)) == .exited(0), "\(demo.lines.joined(separator: "\n"))")
         let requests = try #require(demo.lines.compactMap { $0.firstMatch(of: /^requests +([0-9,]+)$/) }.first)
         #expect(try #require(Int(requests.1.filter { $0 != "," })) > 200)
-        #expect(demo.lines.contains { $0.hasPrefix("failures seen by clients  0 (0 answered 5xx, 0 not answered)") })
-        #expect(demo.lines.contains { $0.contains("drain of web/slow asked from node-2") })
-        #expect(demo.lines.contains { $0.contains("true on all three after") })
-        #expect(demo.lines.contains { $0.hasPrefix("with the cluster's view") })
-        #expect(demo.lines.contains { $0.hasPrefix("each node by itself") })
+        #expect(demo.lines.contains { $0.hasPrefix("failures seen by clients  0 (0 got 5xx, 0 got no response)") })
+        #expect(demo.lines.contains { $0.contains("drain of web/slow requested via node-2") })
+        #expect(demo.lines.contains { $0.contains("applied on all three after") })
+        #expect(demo.lines.contains { $0.hasPrefix("clustered nodes") })
+        #expect(demo.lines.contains { $0.hasPrefix("standalone nodes") })
         #expect(demo.lines.contains { $0.hasPrefix("left out") && $0.contains("kill -9 of a node") })
         #expect(demo.processes == [])
         #expect(try demo.leftFiles == [])
     }
 
-    @Test("a signal ends it in order, with a summary", arguments: [SIGINT, SIGTERM])
+    @Test("a signal causes a graceful shutdown with a summary", arguments: [SIGINT, SIGTERM])
     func signal(number: Int32) throws {
         let demo = try RunningDemo([])
         try demo.awaitLine(with: "clients send", within: .seconds(60))
         #expect(demo.processes.count == 9)
         demo.send(number)
         #expect(demo.awaitEnd(within: .seconds(30)) == .exited(0), "\(demo.lines.joined(separator: "\n"))")
-        #expect(demo.lines.contains { $0.contains("0 not answered") })
+        #expect(demo.lines.contains { $0.contains("0 got no response") })
         #expect(demo.processes == [])
         #expect(try demo.leftFiles == [])
     }
 
-    @Test("the address that it prints is that of the cluster's page")
+    @Test("the printed URL serves the dashboard")
     func page() throws {
         let demo = try RunningDemo([])
         try demo.awaitLine(with: "clients send", within: .seconds(60))
         let lines = demo.lines.compactMap {
-            $0.firstMatch(of: /^the cluster in a browser: http:\/\/127\.0\.0\.1:([0-9]+)\/$/)
+            $0.firstMatch(of: /^cluster dashboard: http:\/\/127\.0\.0\.1:([0-9]+)\/$/)
         }
         let port = try #require(lines.first.flatMap { Int($0.1) })
         let node = AdminClient(endpoint: .ip("127.0.0.1", port: port), timeout: .seconds(5))

@@ -5,17 +5,16 @@ import Testing
 @testable import Demo
 @testable import apus
 
-/// A running `apus demo`, whose processes are recognized by a temporary directory of its own.
+/// A running `apus demo`, whose processes are identified by their unique temporary directory.
 final class RunningDemo {
     let directory: String
     private let pid: pid_t
     private var reader: LineReader
     private let output: Int32
     private var status: Int32?
-    /// All it has printed.
+    /// The output so far.
     private(set) var lines: [String] = []
 
-    /// Starts it with some options.
     init(_ options: [String]) throws {
         var template = Array("/tmp/apus-test-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)
@@ -37,7 +36,7 @@ final class RunningDemo {
         rmdir(directory)
     }
 
-    /// The program, which is built next to the tests.
+    /// The path of the `apus` executable, which is built next to the tests.
     static func program() throws -> String {
         var path = [UInt8](repeating: 0, count: 4_096)
         let count = readlink("/proc/self/exe", &path, path.count)
@@ -49,12 +48,13 @@ final class RunningDemo {
         return program
     }
 
-    /// Sends it a signal.
     func send(_ signal: Int32) {
         kill(pid, signal)
     }
 
-    /// Reads until a line holds a text; fails when it ends or the time is over before.
+    /// Reads until a line contains `text`.
+    ///
+    /// Fails on exit or timeout.
     func awaitLine(with text: String, within limit: Duration) throws {
         let deadline = ContinuousClock.now + limit
         while !lines.contains(where: { $0.contains(text) }) {
@@ -64,7 +64,7 @@ final class RunningDemo {
         }
     }
 
-    /// Reads to the end; returns how the demo ended, or nil when it did not end in time.
+    /// Reads until EOF, and returns how the demo exited, or nil on timeout.
     func awaitEnd(within limit: Duration) -> ChildProcess.Ending? {
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline {
@@ -77,7 +77,7 @@ final class RunningDemo {
         return nil
     }
 
-    /// Its processes that run, itself included.
+    /// The demo's running processes, including the parent.
     var processes: [pid_t] {
         let mark = Array("TMPDIR=\(directory)".utf8)
         return ((try? Self.entries(of: "/proc")) ?? []).compactMap { pid_t($0) }.filter { process in
@@ -90,7 +90,7 @@ final class RunningDemo {
         }
     }
 
-    /// What it has left in its temporary directory.
+    /// The files left in the temporary directory.
     var leftFiles: [String] {
         get throws { try Self.entries(of: directory) }
     }

@@ -1,14 +1,14 @@
 import Testing
 
-/// apus(1) has every command with every option, and none besides.
+/// Checks that apus(1) documents exactly the existing commands and options.
 @Suite("The manual page of the commands") struct CommandManualTests {
     @Test func namesEveryCommandWithItsOptions() throws {
         let documented = try ManualPage(text: Manual.text(of: "apus.1")).optionsBySubsection
         let known = try KnownCommands.options
         let options = ["admin", "token-file", "expires", "keep", "wait", "timeout"]
-        #expect(known["drain"] == options, "the command line could not be found out")
+        #expect(known["drain"] == options, "cannot introspect the commands")
         #expect(Set(known.keys).subtracting(documented.keys).sorted() == [], "commands that apus(1) lacks")
-        #expect(Set(documented.keys).subtracting(known.keys).sorted() == [], "commands of apus(1) that there are not")
+        #expect(Set(documented.keys).subtracting(known.keys).sorted() == [], "unknown commands in apus(1)")
         for (command, options) in known {
             #expect(documented[command, default: []].sorted() == options.sorted(), "options of apus \(command)")
         }

@@ -1,12 +1,12 @@
 import TestSupport
 import Testing
 
-/// apus.yaml(5) has every key of the configuration, at its place, and none besides.
+/// Checks that apus.yaml(5) documents exactly the existing keys, each under its parent.
 @Suite("The manual page of the configuration") struct ConfigurationManualTests {
     @Test func namesEveryKeyAtItsPlace() throws {
         let documented = try ManualPage(text: Manual.text(of: "apus.yaml.5")).keyPaths
         let known = ConfigurationKeys.paths
-        #expect(known.contains("listeners.routes.match.headers.exact"), "the schema could not be found out")
+        #expect(known.contains("listeners.routes.match.headers.exact"), "cannot introspect the schema")
         #expect(known.subtracting(documented).sorted() == [], "keys that apus.yaml(5) lacks")
         #expect(documented.subtracting(known).sorted() == [], "keys of apus.yaml(5) that the program does not know")
     }

@@ -3,15 +3,16 @@ import FoundationEssentials
 
 @testable import apus
 
-/// What the argument parser says of the commands.
+/// The command tree from ArgumentParser's help dump.
 struct KnownCommands: Decodable {
     struct Command: Decodable {
         var commandName: String
+        var aliases: [String]?
         var shouldDisplay: Bool
         var subcommands: [Command]?
         var arguments: [Argument]?
 
-        /// The long options of this command and of those below it that help shows, by their names after `apus`.
+        /// The long options of this command and its visible subcommands, keyed by the command path after `apus`.
         func options(below above: [String]) -> [String: [String]] {
             guard shouldDisplay, commandName != "help" else { return [:] }
             let names = (arguments ?? []).filter(\.shouldDisplay).flatMap { $0.names ?? [] }
@@ -20,6 +21,20 @@ struct KnownCommands: Decodable {
             let path = above + [commandName]
             return (subcommands ?? []).map { $0.options(below: path) }
                 .reduce(into: [path.dropFirst().joined(separator: " "): own]) { $0.merge($1) { own, _ in own } }
+        }
+
+        /// Maps every spelling of each subcommand path, including aliases, to its primary spelling.
+        var primaryPaths: [String: String] {
+            var paths: [String: String] = [:]
+            for subcommand in subcommands ?? [] {
+                for name in [subcommand.commandName] + (subcommand.aliases ?? []) {
+                    paths[name] = subcommand.commandName
+                    for (spelling, primary) in subcommand.primaryPaths {
+                        paths["\(name) \(spelling)"] = "\(subcommand.commandName) \(primary)"
+                    }
+                }
+            }
+            return paths
         }
     }
 
@@ -35,11 +50,19 @@ struct KnownCommands: Decodable {
 
     var command: Command
 
-    /// The long options of every command that help shows, by names such as `node drain`.
+    private static var root: Command {
+        get throws { try JSONDecoder().decode(KnownCommands.self, from: Data(Apus._dumpHelp().utf8)).command }
+    }
+
+    /// Maps each aliased command path to its primary one, such as `decisions take-back` to `overrides remove`.
+    static var aliases: [String: String] {
+        get throws { try root.primaryPaths.filter { $0.key != $0.value } }
+    }
+
+    /// The long options of every visible command, keyed by a path such as `node drain`.
     static var options: [String: [String]] {
         get throws {
-            let dump = Data(Apus._dumpHelp().utf8)
-            var options = try JSONDecoder().decode(KnownCommands.self, from: dump).command.options(below: [])
+            var options = try root.options(below: [])
             options[""] = nil
             return options
         }

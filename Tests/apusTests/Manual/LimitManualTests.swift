@@ -1,9 +1,9 @@
 import ApusConfiguration
 import Testing
 
-/// apus.yaml(5) has the limits that the configuration has.
+/// Checks that the limits in apus.yaml(5) match those enforced.
 @Suite("The limits in the manual page of the configuration") struct LimitManualTests {
-    /// A limit of the page, and a file with so many of what it is about.
+    /// A documented limit, and a generator for a configuration with a given count.
     struct Limit: CustomTestStringConvertible, Sendable {
         var testDescription: String
         var file: @Sendable (Int) -> String
@@ -103,7 +103,7 @@ import Testing
         },
     ]
 
-    @Test("are what the program takes, and one more is refused", arguments: limits)
+    @Test("each limit is accepted, and one more is rejected", arguments: limits)
     func limit(_ limit: Limit) throws {
         let row = ".It \(limit.testDescription) Ta "
         let lines = try Manual.text(of: "apus.yaml.5").split(separator: "\n")

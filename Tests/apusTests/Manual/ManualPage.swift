@@ -27,12 +27,12 @@ struct ManualPage {
         return options
     }
 
-    /// The keys (`.It Ic name , name`) of lists in sections, each with the section and the keys it stands below.
+    /// The full paths of the keys (`.It Ic name , name`) documented in nested lists.
     ///
-    /// Only sections whose title is in lower case count: these are keys themselves.
+    /// Only sections with a lowercase title count, because those titles are top-level keys.
     var keyPaths: Set<String> {
         var paths: Set<String> = []
-        // What the items of each open list stand below, and the paths of its last item.
+        // The parent paths of each open list, and the paths of its last item.
         var section: String?
         var lists: [(above: [String], item: [String])] = []
         for line in lines {

@@ -8,7 +8,7 @@ import Testing
 /// The examples of README and of the pages under `docs`.
 @Suite("Examples in the manual's pages")
 struct PageExampleTests {
-    /// A piece of a page between two fences, or a command within a sentence.
+    /// A fenced code block or an inline command.
     struct Example: CustomTestStringConvertible, Sendable {
         var page: String
         var text: String
@@ -16,7 +16,7 @@ struct PageExampleTests {
         var testDescription: String { "\(page): \(text.prefix(60))" }
     }
 
-    /// What stands between "```" with this language and "```".
+    /// Returns the fenced code blocks in a language.
     private static func examples(in language: String) -> [Example] {
         Manual.pages.flatMap { page -> [Example] in
             Manual.source(of: page).components(separatedBy: "\n```\(language)\n").dropFirst().compactMap { rest in
@@ -25,10 +25,10 @@ struct PageExampleTests {
         }
     }
 
-    /// All configurations of Apus: what Prometheus reads has `scrape_configs`.
+    /// All Apus configurations, excluding Prometheus ones, which have `scrape_configs`.
     private static let configurations = examples(in: "yaml").filter { !$0.text.contains("scrape_configs:") }
 
-    /// All lines that somebody is to type.
+    /// All shell command lines.
     private static let commands = examples(in: "sh").flatMap { example in
         example.text.split(separator: "\n").map { Example(page: example.page, text: String($0)) }
     }
@@ -40,13 +40,13 @@ struct PageExampleTests {
             .map { $0.filter { $0 != "'" && $0 != "\"" } }
     }
 
-    @Test("are found") func found() {
+    @Test("examples are found") func found() {
         #expect(Manual.pages.count > 10)
         #expect(Self.configurations.count > 20)
         #expect(Self.commands.count > 20)
     }
 
-    @Test("each configuration can be used as it is", arguments: configurations)
+    @Test("each example configuration is valid", arguments: configurations)
     func configuration(_ example: Example) {
         #expect(throws: Never.self) {
             try Configuration.load(
@@ -58,7 +58,7 @@ struct PageExampleTests {
         }
     }
 
-    /// A host that has each file of a secret that an example names.
+    /// An environment in which every secret file of the examples exists.
     private struct SecretFiles: Surroundings {
         func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
             path.hasSuffix(".secret") ? Array("secret".utf8) : try NoSurroundings().bytes(of: path)
@@ -69,17 +69,17 @@ struct PageExampleTests {
         func variable(_ name: String) -> String? { nil }
     }
 
-    /// Where the program's name is among words; a container may have it, too.
+    /// The index of the `apus` executable in a command line, where a container may have the same name.
     private static func program(in words: [String]) -> Int? {
-        // There it is the name of a release.
+        // In a helm command, `apus` is the release name.
         guard words.first != "helm" else { return nil }
         return words.lastIndex(of: "apus") ?? (words.first?.hasSuffix("/apus") == true ? 0 : nil)
     }
 
-    /// Those that run the program.
+    /// The commands that run `apus`.
     private static let programCommands = commands.filter { program(in: words($0.text)) != nil }
 
-    @Test("each command of Apus is one", arguments: programCommands)
+    @Test("each apus command line parses", arguments: programCommands)
     func command(_ example: Example) throws {
         let words = Self.words(example.text)
         let program = try #require(Self.program(in: words))
@@ -87,10 +87,10 @@ struct PageExampleTests {
         #expect(throws: Never.self) { try Apus.parseAsRoot(arguments) }
     }
 
-    /// Those that run a script of the repository.
+    /// The commands that run a repository script.
     private static let scriptCommands = commands.filter { words($0.text).first?.hasSuffix(".sh") == true }
 
-    @Test("each script is there and has the options", arguments: scriptCommands)
+    @Test("each script exists and supports the options used", arguments: scriptCommands)
     func script(_ example: Example) throws {
         let words = Self.words(example.text)
         let path = try #require(words.first).replacing("./", with: "")

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Testing
 
-/// What README and the pages under `docs` name: one another's headings, commands, metrics, and what other files define.
+/// Checks references in the README and `docs` to headings, commands, metrics and names defined in other files.
 @Suite("Names in the manual's pages")
 struct PageNameTests {
     /// A page without its examples.
@@ -10,7 +10,7 @@ struct PageNameTests {
         return pieces.enumerated().filter { $0.offset % 2 == 0 }.map(\.element).joined(separator: "\n")
     }
 
-    /// The names by which links lead to a page's headings, made as GitHub makes them.
+    /// A page's heading anchors, generated as GitHub does.
     private static func anchors(of page: String) -> Set<String> {
         let headings = prose(of: page).split(separator: "\n").filter { $0.hasPrefix("#") }
         return Set(
@@ -22,7 +22,7 @@ struct PageNameTests {
         )
     }
 
-    @Test("each link leads to a file, and to a heading there", arguments: Manual.pages)
+    @Test("each link points to an existing file and heading", arguments: Manual.pages)
     func links(of page: String) {
         for rest in Manual.source(of: page).components(separatedBy: "](").dropFirst() {
             let link = rest.prefix { $0 != ")" }
@@ -37,11 +37,12 @@ struct PageNameTests {
         }
     }
 
-    @Test("each command that a sentence names is one, and has the options", arguments: Manual.pages)
+    @Test("each inline command and its options exist", arguments: Manual.pages)
     func commands(of page: String) throws {
-        // Developers' pages name first lines of files, too.
+        // Developer pages also quote file headers that start with "apus".
         guard !page.hasPrefix("docs/development/") else { return }
-        let known = try KnownCommands.options
+        var known = try KnownCommands.options
+        for (alias, primary) in try KnownCommands.aliases { known[alias] = known[primary] }
         for (index, piece) in Self.prose(of: page).components(separatedBy: "`").enumerated() where index % 2 == 1 {
             let words = piece.split { $0 == " " || $0 == "\n" }.map(String.init)
             guard words.count > 1, words[0] == "apus" else { continue }
@@ -66,7 +67,7 @@ struct PageNameTests {
         }
     }
 
-    /// Names that commands for other programs have, the page with them, and the file that defines them.
+    /// Names used with other tools, each with the page that mentions it and the file that defines it.
     private static let names = [
         ("apus.target", "docs/moving.md", "Packaging/systemd/apus-https.socket"),
         ("/run/apus/admin.sock", "docs/observing.md", "Packaging/apus.yaml"),
@@ -81,7 +82,7 @@ struct PageNameTests {
         ("127.0.0.1:9911", "docs/containers.md", "Integration/compose/docker-compose.override.yml"),
     ]
 
-    @Test("names for other programs are those of the files that define them", arguments: names)
+    @Test("names used with other tools match the files that define them", arguments: names)
     func others(name: String, page: String, definition: String) {
         #expect(Manual.source(of: page).contains(name))
         #expect(Manual.source(of: definition).contains(name))

@@ -12,7 +12,7 @@ struct ReleasedConfigurationTests {
         return files.filter { $0.hasSuffix(".yaml") }.map { String($0.dropLast(5)) }
     }
 
-    @Test("they are accepted, and mean what they meant", arguments: Release.allCases)
+    @Test("released configurations load with unchanged meaning", arguments: Release.allCases)
     func meaning(release: Release) throws {
         for name in try Self.names(of: release) { try self.checkMeaning(of: name, in: release) }
     }
@@ -21,12 +21,12 @@ struct ReleasedConfigurationTests {
         let yaml = try release.text(of: "configurations/\(name).yaml")
         let configuration = try Configuration.load(yaml: yaml, file: name) { _ in nil }
         var lines = Meaning.lines(of: configuration, at: name)
-        // What a configuration leaves out is told of the smallest one, which leaves out the most.
+        // Absent values are recorded only for the minimal configuration, which omits the most.
         if name != "minimal" { lines.removeAll { $0.hasSuffix(": none") || $0.hasSuffix(": []") } }
         #expect(try release.missing(in: "configurations/\(name).txt", from: lines) == [])
     }
 
-    @Test("every key is still known, and one of them uses it", arguments: Release.allCases)
+    @Test("every released key is still known and used by a recorded configuration", arguments: Release.allCases)
     func keys(release: Release) throws {
         let file = "configurations/keys.txt"
         #expect(try release.missing(in: file, from: ConfigurationKeys.paths.sorted()) == [])
@@ -40,7 +40,9 @@ struct ReleasedConfigurationTests {
         #expect(known.subtracting(used).sorted() == [])
     }
 
-    /// Collects the known keys of a tree; others are names that users give.
+    /// Collects the known keys of a tree.
+    ///
+    /// The others are user-chosen names.
     private static func collect(_ tree: Tree, below path: String, known: Set<String>, _ used: inout Set<String>) {
         switch tree.value {
         case .list(let elements):

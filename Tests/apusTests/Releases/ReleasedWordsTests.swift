@@ -6,16 +6,18 @@ import Testing
 
 @testable import apus
 
-/// Today's program is recorded as the releases were, and compared with them; see `Integration/record-release.sh`.
-@Suite("What nodes and commands say")
+/// Records the current build's public interface and compares it with each release's.
+///
+/// See `Integration/record-release.sh`.
+@Suite("Backward compatibility of the API, CLI, metrics and access log")
 struct ReleasedWordsTests {
-    /// Lines such as `GET /livez: 200, live true or false`: what is told of, and its parts.
+    /// Lines such as `GET /livez: 200, live true or false`, as a map from the subject to its items.
     private typealias Words = [String: Set<String>]
 
-    @Test("all that others may rely on since a release is still there, and apus(1) has every metric")
+    @Test("every released interface still exists, and apus(1) lists every metric")
     func words() throws {
         guard let folder = PrivateDirectory() else {
-            Issue.record("there is no place for files")
+            Issue.record("cannot create a temporary directory")
             return
         }
         defer { _ = PrivateDirectory.remove("\(folder.path)/kept") }
@@ -23,14 +25,20 @@ struct ReleasedWordsTests {
         try #require(try run("python3", recorder, RunningDemo.program(), folder.path) == 0)
         for file in ["access-log.txt", "answers.txt", "commands.txt", "metrics.txt"] {
             let text = try String(contentsOfFile: "\(folder.path)/\(file)", encoding: .utf8)
-            let today = Self.words(of: text.split(separator: "\n").map(String.init))
+            var today = Self.words(of: text.split(separator: "\n").map(String.init))
+            if file == "commands.txt" {
+                // The recorder lists primary names only. A released command also counts as present through an alias.
+                for (alias, primary) in try KnownCommands.aliases {
+                    today["options of apus \(alias)"] = today["options of apus \(primary)"]
+                }
+            }
             for release in Release.allCases {
                 for (subject, parts) in Self.words(of: try release.lines(of: file)) {
                     #expect(parts.subtracting(today[subject] ?? []) == [], "\(subject)")
                 }
             }
             if file == "metrics.txt" {
-                // Queries name the buckets of a histogram.
+                // Example queries use a histogram's `_bucket` series.
                 let manual = try Manual.text(of: "apus.1").matches(of: /apus_[a-z0-9_]+/)
                     .map { $0.0.hasSuffix("_bucket") ? String($0.0.dropLast(7)) : String($0.0) }
                 #expect(Set(manual) == Set(today.keys))
@@ -45,12 +53,12 @@ struct ReleasedWordsTests {
         }
     }
 
-    /// Runs a program to its end, and gives how that came.
+    /// Runs a program and returns its wait status.
     private func run(_ words: String...) throws -> Int32 {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
-        // Those of other tests, whose ends would not be seen.
+        // Close other tests' descriptors, or those tests would not see EOF.
         for descriptor in 3..<min(getdtablesize(), 4_096) {
             posix_spawn_file_actions_addclose(&actions, descriptor)
         }

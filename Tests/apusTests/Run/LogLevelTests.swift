@@ -5,11 +5,11 @@ import Testing
 
 @testable import apus
 
-@Suite("How much a node says", .timeLimit(.minutes(3)))
+@Suite("Log level", .timeLimit(.minutes(3)))
 struct LogLevelTests {
     private struct NoFolder: Error {}
 
-    @Test("a reload changes it")
+    @Test("a reload changes the log level")
     func reload() throws {
         guard let folder = PrivateDirectory() else { throw NoFolder() }
         let (file, socket) = ("\(folder.path)/apus.yaml", "unix:\(folder.path)/admin")
@@ -27,7 +27,7 @@ struct LogLevelTests {
         try write("info")
         let node = try RunningProgram(["run", file])
         try node.untilLine(with: "started")
-        // What a reload says of itself goes by the new level.
+        // The reload's log message already uses the new level.
         for level in ["error", "info"] {
             try write(level)
             let reload = try RunningProgram(["reload", "--admin", socket])

@@ -4,13 +4,13 @@ import Testing
 @testable import Demo
 @testable import apus
 
-/// The program as a process of its own.
+/// An `apus` child process.
 final class RunningProgram {
     private let pid: pid_t
     private let output: Int32
     private var reader: LineReader
     private var hasEnded = false
-    /// All that it has written, to standard output and standard error.
+    /// The combined stdout and stderr so far.
     private(set) var lines: [String] = []
 
     /// Starts `apus ARGUMENTS` with this environment.
@@ -21,7 +21,7 @@ final class RunningProgram {
 
     /// Starts the program.
     ///
-    /// - Returns: The process, and a pipe with all that it writes, which the caller closes.
+    /// - Returns: The process ID and its output pipe, which the caller must close.
     static func start(_ arguments: [String], environment: [String]) throws -> (pid: pid_t, output: Int32) {
         var ends = [Int32](repeating: -1, count: 2)
         try #require(pipe(&ends) == 0)
@@ -49,10 +49,11 @@ final class RunningProgram {
         close(self.output)
     }
 
-    /// Sends it a signal.
     func send(_ signal: Int32) { kill(self.pid, signal) }
 
-    /// Reads until a line holds a text; fails when the program ends before.
+    /// Reads until a line contains `text`.
+    ///
+    /// Fails if the program exits first.
     func untilLine(with text: String) throws {
         while !self.lines.contains(where: { $0.contains(text) }) {
             try #require(!self.reader.isAtEnd, "no '\(text)' in:\n\(self.lines.joined(separator: "\n"))")
@@ -60,7 +61,7 @@ final class RunningProgram {
         }
     }
 
-    /// Reads to the end; returns the exit status, or -1 when a signal ended the program, which happens after a minute.
+    /// Reads until EOF and returns the exit status, or -1 if a signal killed the program, as happens after a minute.
     func untilEnded() -> Int32 {
         let latest = ContinuousClock.now + .seconds(60)
         while !self.reader.isAtEnd {

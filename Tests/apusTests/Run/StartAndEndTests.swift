@@ -5,9 +5,9 @@ import Testing
 
 @testable import apus
 
-@Suite("How a node starts and ends", .timeLimit(.minutes(3)), ThreadsOfTheirOwn())
+@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), ThreadsOfTheirOwn())
 struct StartAndEndTests {
-    /// A socket on loopback: one that listens on a port of the kernel's choice, or one that takes notifications.
+    /// A local socket that either listens on an ephemeral port or receives systemd notifications.
     private final class Socket {
         let descriptor: CInt
         private(set) var port = 0
@@ -42,7 +42,7 @@ struct StartAndEndTests {
 
         deinit { close(self.descriptor) }
 
-        /// What was sent to it so far.
+        /// The data received so far.
         var received: String {
             var text = ""
             var bytes = [UInt8](repeating: 0, count: 4_096)
@@ -61,7 +61,7 @@ struct StartAndEndTests {
         return folder
     }
 
-    /// A configuration in which all ports are the kernel's choice but one.
+    /// A configuration with ephemeral ports, except for one that is in use.
     private func configuration(_ folder: String, taken: (key: String, port: Int)? = nil) -> String {
         func address(_ key: String) -> String { "127.0.0.1:\(taken?.key == key ? taken?.port ?? 0 : 0)" }
         return """
@@ -77,7 +77,7 @@ struct StartAndEndTests {
     }
 
     @Test(
-        "a node that cannot have an address says so in one line, and never that it is ready",
+        "a bind failure prints one line, and readiness is never reported",
         arguments: ["cluster", "health", "admin", "metrics", "listeners.web"]
     )
     func takenAddress(key: String) throws {
@@ -94,7 +94,7 @@ struct StartAndEndTests {
         #expect(!manager.received.contains("READY=1"))
     }
 
-    @Test("a second Ctrl-C ends a node at once that waits for its exchanges")
+    @Test("a second Ctrl-C stops a draining node immediately")
     func secondInterrupt() throws {
         let folder = try Self.folder()
         let manager = try Socket(notifications: "\(folder.path)/notify")

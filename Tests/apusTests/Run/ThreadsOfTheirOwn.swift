@@ -1,8 +1,9 @@
 import Dispatch
 import Testing
 
-/// Runs tests that wait for a process on threads of their own: Swift has one for each core, and servers of other tests need it
-/// to answer.
+/// Runs tests that block on a process on dedicated threads.
+///
+/// The cooperative pool has one thread per core, which other tests' servers need.
 struct ThreadsOfTheirOwn: SuiteTrait, TestTrait, TestScoping {
     let isRecursive = true
 
