@@ -67,9 +67,9 @@ measure() {
     start changes python3 "$SUPPORT/changing_backends.py" "$WORK" "$2" "$NAMES_PROCESS"
     # Wait until the changes after the start are over.
     sleep 3
-    came=$(grep --count 'the pool has other backends' "$WORK/$1.log")
+    came=$(grep --count 'pool backends changed' "$WORK/$1.log")
     changing=$(cost "$node")
-    came=$(($(grep --count 'the pool has other backends' "$WORK/$1.log") - came))
+    came=$(($(grep --count 'pool backends changed' "$WORK/$1.log") - came))
     echo "$1: $still % of a core while nothing changes, $changing % with $((came / SECONDS_EACH)) changed lists a second"
     kill_group "$STARTED"
     kill_group "$node"

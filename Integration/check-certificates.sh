@@ -37,7 +37,7 @@ check_alone() {
     write_certified alone off a.test b.test
     start_certified alone
     expect "a node is ready before it has a certificate" is_ready alone
-    expect "it says which are pending, or has them already" matches "$(readiness_of alone certificates)" 'pending: |all there'
+    expect "it says which are pending, or has them already" matches "$(readiness_of alone certificates)" 'pending: |all issued'
     expect "a node alone gets its certificates" wait_until 20 has_certificates alone 2
     expect "clients that trust the authority are served" serves alone a.test b.test
     expect "two names take two orders" test "$(($(orders_placed) - orders))" = 2
@@ -157,7 +157,7 @@ check_clock() {
     terminate "${PID[c]}" 10
     cc -shared -fPIC -O -o "$WORK/wrong_clock.so" "$SUPPORT/wrong_clock.c"
     start_certified c env LD_PRELOAD="$WORK/wrong_clock.so" CLOCK_ERROR=$((400 * 86400))
-    expect "a wrong clock is noticed" wait_until 20 grep --quiet "clock differs from the authority" "$WORK/c.log"
+    expect "a wrong clock is noticed" wait_until 20 grep --quiet "clock skew detected" "$WORK/c.log"
     sleep 2
     expect "and nothing is ordered by it" test "$(orders_placed)" = "$orders"
     terminate "${PID[c]}" 10

@@ -226,7 +226,7 @@ members_say() {
 
 # How often the nodes a, b and c have logged a member dead by now.
 deaths_logged() {
-    cat "$WORK"/{a,b,c}.log | grep --count --extended-regexp 'member is given up' || true
+    cat "$WORK"/{a,b,c}.log | grep --count --extended-regexp 'member declared dead' || true
 }
 
 check_pause() {

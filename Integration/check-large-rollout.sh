@@ -88,5 +88,5 @@ BEGIN=$SECONDS
 expect "$(cat "$WORK"/site/*.map | wc --bytes) bytes of maps are rolled out to $NODES nodes" roll_out
 log "it took $((SECONDS - BEGIN)) s"
 expect "each node serves the last entry of the last map" all_serve
-expect "no member has been suspected" not grep 'member does not answer\|member is given up' "$WORK"/n*.log
+expect "no member has been suspected" not grep 'member is not responding\|member declared dead' "$WORK"/n*.log
 summarize

@@ -124,7 +124,7 @@ check_observing() {
     example docs/observing.md json >"$WORK/shown.json"
     expect "docs/observing.md shows the keys that come: $(jq --compact-output . "$WORK/output")" \
         test "$(jq '.traffic | keys' "$WORK/output")" = "$(jq '.traffic | keys' "$WORK/shown.json")"
-    find_command docs/observing.md 'apus page '
+    find_command docs/observing.md 'apus dashboard '
     check_page "$COMMAND"
     find_command docs/observing.md 'ssh '
     check_page "${COMMAND#*example.com }"

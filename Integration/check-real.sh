@@ -329,7 +329,7 @@ bears_a_lack_of_descriptors() {
 }
 
 check_descriptor_limit() {
-    local full='there is no room for more clients' exhausted='cannot accept connections'
+    local full='connection limit reached' exhausted='cannot accept connections'
     write_node_configuration node-3
     bears_a_lack_of_descriptors node-3 "$full"
     expect "it said once that there is no room" test "$(times_logged node-3 "$full")" = 1

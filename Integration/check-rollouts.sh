@@ -103,7 +103,7 @@ all_understand() {
     local name
     for name in a b c d; do
         roll "$name" list
-        ! matches "$SAID" 'earlier|no answer|status [^0]' || return 1
+        ! matches "$SAID" 'earlier|no response|status [^0]' || return 1
     done
 }
 
@@ -117,7 +117,7 @@ check_first() {
     roll a back
     expect "it goes back to what it had, though its own file has lost that" all_say own c
     roll d site.yaml --watch 0s --note first
-    expect_said "the first rollout, from a host that takes none, lists that host" 'not touched: d on host-d.*2: done.status 0'
+    expect_said "the first rollout, from a host that takes none, lists that host" 'skipped: d on host-d.*2: done.status 0'
     expect "an include and a map have come along" all_say one a b c
     expect "and an error page" matches "$(curl --silent --header 'Accept: text/html' "http://${WEB[c]}/missing")" 'lost by one'
     expect "the host without the key is not touched" all_say own d
@@ -127,7 +127,7 @@ check_first() {
 check_refusals() {
     write_site two 'pool: wbe'
     roll a site.yaml
-    expect_said "an error is told with nodes, file, line and remedy" 'a, b, c: site.yaml:11:[0-9]+: error: .*web.*no host has taken it.status 1'
+    expect_said "an error is told with nodes, file, line and remedy" 'a, b, c: site.yaml:11:[0-9]+: error: .*web.*no host applied it.status 1'
     # shellcheck disable=SC2016 # for the nodes
     write_site two '' 'spare: {address: "${env:APUS_SHARED_SPARE}", pool: web}'
     roll a site.yaml
@@ -137,7 +137,7 @@ check_refusals() {
     expect_said "so is a folder that is missing" 'site.yaml:11: error: .*www: No such file.*status 1'
     write_site two "{respond: {body: \"\${file:$WORK/cluster.key}\"}}"
     roll a site.yaml
-    expect_said "it cannot serve the cluster's key" 'names files below.*status 1'
+    expect_said "it cannot serve the cluster's key" 'name files below.*status 1'
     expect "nobody has taken any of them" all_say one a b c
 }
 
@@ -154,7 +154,7 @@ check_under_load() {
     expect "all serve it" all_say two a b c
     write_site bad 'pools: [{pool: web, weight: 19}, {pool: dead, weight: 1}]'
     roll b site.yaml
-    expect_said "one that fails a request in twenty is taken back, with figures" 'host-.: [0-9]+ of [0-9]+ requests failed, .* %.*hosts serve 7 again.status 1'
+    expect_said "one that fails a request in twenty is taken back, with figures" 'host-.: [0-9]+ of [0-9]+ requests failed, .* %.*hosts serve revision 7 again.status 1'
     expect "all serve the one before" all_say two a b c
     kill -INT "${loads[@]}" && wait "${loads[@]}"
     expect "clients of one host alone have met a failure" test "$(grep --files-with-matches 'Non-2xx' "$WORK"/wrk-?.log | wc -l)" = 1
@@ -234,7 +234,7 @@ check_size() {
     expect "no member has been taken for failed" all_see 3 a b c
     head -c 5000000 /dev/zero >>"$SITE/words.map"
     roll a site.yaml
-    expect_said "more than 64 MiB are refused" 'too much.*status 1'
+    expect_said "more than 64 MiB are refused" 'exceeds the limit.*status 1'
 }
 
 start_cluster

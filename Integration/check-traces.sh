@@ -145,8 +145,8 @@ check_kinds() {
 check_trouble() {
     echo busy >"$WORK/mode"
     ask /busy
-    wait_until 5 grep --quiet "does not take all spans" "$WORK/edge.log" || true
-    expect "a collector that is busy is told of" grep --quiet "429.*does not take all spans" "$WORK/edge.log"
+    wait_until 5 grep --quiet "failed to export spans" "$WORK/edge.log" || true
+    expect "a collector that is busy is told of" grep --quiet "429.*failed to export spans" "$WORK/edge.log"
     echo take >"$WORK/mode"
     expect_way "and gets the spans later" "client > edge > backend"
     echo hang >"$WORK/mode"

@@ -13,7 +13,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_PEER_PACKAGES[@]}"; fi
 prepare_debug_build
 if [[ -n ${APUS_LONG_SECONDS:-} ]]; then
-    if (($# == 0)); then set -- --filter '[Tt]rials'; fi
+    if (($# == 0)); then set -- --filter '[Tt]rials|[Ff]uzz'; fi
     set -- "$@" --experimental-maximum-parallelization-width 1000
 fi
 if (($# > 0)) || [[ -n ${APUS_ONLY:-} ]]; then

@@ -60,7 +60,7 @@ def main(port, work, link, open_address, listener):
         browser.open(open_address)
         browser.until(HEARD)
         text = browser.run("return document.body.innerText")
-        check.expect("on a port without a token it shows no client, and says why", CLIENT not in text and "with a token only" in text)
+        check.expect("on a port without a token it shows no client, and says why", CLIENT not in text and "require a Unix socket or a token" in text)
     finally:
         browser.close()
 

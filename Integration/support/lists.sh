@@ -47,11 +47,11 @@ expect_trouble() {
 
 check_wild_lists() {
     expect_served "a list of another server is used" "127.0.1.2" wild.test
-    expect_trouble silent "no answer in time"
-    expect_trouble slow "no answer in time"
+    expect_trouble silent "response timeout"
+    expect_trouble slow "response timeout"
     expect_trouble endless "is longer than max_size"
-    expect_trouble page "is a page of HTML"
-    expect_trouble status "is answered with status 503"
+    expect_trouble page "is an HTML page"
+    expect_trouble status "returned status 503"
     expect_trouble text "must be a list of backends"
     expect "the last list serves all the while" served_are "127.0.1.2" wild.test
     list_of 127.0.1.3 >"$WORK/wild/list"

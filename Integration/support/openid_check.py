@@ -60,7 +60,7 @@ def check_first_session(browser, folder, origin, login):
     expect("the cookie is Secure, HttpOnly and of one host", is_bound, cookie)
     check_refresh(browser, folder, 1)
     for name, path, wanted in [
-        ("an answer that no sign-in has asked for is refused", "/oauth2/callback?code=a&state=b", "This sign-in cannot go on"),
+        ("an answer that no sign-in has asked for is refused", "/oauth2/callback?code=a&state=b", "This sign-in cannot be completed"),
         ("so is who is not in a route's group", "/admin", "You may not see this page"),
     ]:
         browser.open(origin + path)

@@ -69,7 +69,7 @@ order_both_ways() {
         expect "$1 issues certificates by $way" wait_until 40 all_have_certificates "${#names[@]}" x y z
         expect "all nodes have the same ones" have_same "$way.test" x y z
         expect "clients that trust it are served" serves x "$way.test" "www.$way.test"
-        expect "each was issued once" test "$(cat "$WORK"/[xyz].log | grep --count 'certificate was issued')" = "${#names[@]}"
+        expect "each was issued once" test "$(cat "$WORK"/[xyz].log | grep --count 'certificate issued')" = "${#names[@]}"
         [[ $way == tls-alpn-01 ]] || expect "an address has one, too" "${WITHIN[@]}" curl --silent --fail --max-time 5 \
             --cacert "$WORK/root.pem" --output /dev/null "https://$HERE/health"
         end_on_hosts
@@ -202,9 +202,9 @@ check_refused_updates() {
         kill_group "${PID[x]}"
         rm -rf "$WORK/state-x"
     done <<'CASES'
-apus|wrong|*.open.test|has another key of the name apus
+apus|wrong|*.open.test|has a key apus that differs
 other|dns|*.open.test|has no key other
-apus|dns|*.fixed.test|refuses the update
+apus|dns|*.fixed.test|rejected the update
 apus|dns|*.nowhere.test|has no zone for _acme-challenge.nowhere.test
 CASES
 }

@@ -99,7 +99,7 @@ def check_drain(check):
     backend = browser.run('return document.querySelector("tr.backend .link").textContent')
     browser.click(f"{ROW} return row.querySelector('.act button')", backend)
     value, _ = browser.until('return document.querySelector("dialog[open] .what")?.innerText')
-    check.expect(f"a drain says what it does before: {value!r}", value and "takes nothing new on all 3 nodes" in value)
+    check.expect(f"a drain says what it does before: {value!r}", value and "no new traffic on all 3 nodes" in value)
     browser.picture(f"{check.pictures}/drain-wide-light.png")
     browser.click('return document.querySelector("dialog .primary")')
     check.shows("it is shown", f"{ROW} return row.dataset.state === 'draining'", backend)
@@ -137,7 +137,7 @@ def check_trouble(check):
     check.expect("a phone shows failures", value)
     browser.size(*SIZES["wide"])
     check.event("kill-node")
-    check.shows("so is a killed node", 'return /\\bc (does not answer|is (suspect|dead))/.test(document.getElementById("notices").innerText)')
+    check.shows("so is a killed node", 'return /\\bc (is not responding|is (suspect|dead))/.test(document.getElementById("notices").innerText)')
     check.look("trouble")
     check.is_quiet("then")
 

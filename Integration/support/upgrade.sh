@@ -298,7 +298,7 @@ no_file_damaged() {
 }
 
 no_packet_refused() {
-    ! grep --quiet --extended-regexp 'dropped what came from the network|packet makes no sense' "$WORK"/*.log
+    ! grep --quiet --extended-regexp 'dropped what came from the network|packet makes no sense|dropped cluster packet|malformed packet' "$WORK"/*.log
 }
 
 no_crash() {

@@ -11,7 +11,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.pool }} has no backend that can be used at {{ $labels.instance }}"
-          description: "Clients get status 503. `apus pools` says why, and `apus decisions` what operators have decided."
+          description: "Clients get status 503. `apus pools` says why, and `apus overrides` lists the active overrides."
       - alert: ApusListOutdated
         expr: apus_source_current == 0
         for: 5m
@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.pool }} fail"
-          description: "`apus page` shows which backends they come from."
+          description: "`apus dashboard` shows which backends they come from."
       - alert: ApusSlow
         expr: histogram_quantile(0.99, sum by (pool, le) (rate(apus_request_duration_seconds_bucket[5m]))) > 5
         for: 10m

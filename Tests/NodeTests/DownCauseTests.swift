@@ -26,7 +26,7 @@ struct DownCauseTests {
         arguments: [
             (Answer.status("503 No"), "", "status 503"),
             (Answer.ok("maintenance"), "", "status 200, but not the expected body"),
-            ("what?\r\n\r\n", "", "no valid answer"), ("", ", timeout: 50ms", "no answer in time"),
+            ("what?\r\n\r\n", "", "invalid response"), ("", ", timeout: 50ms", "response timeout"),
         ]
     )
     func checks(answer: String, keys: String, reason: String) async throws {
@@ -94,7 +94,7 @@ struct DownCauseTests {
         let pool = "passive_health: {consecutive_failures: 2, base_ejection: 1h, max_ejection: 1h}"
         try await serve(bad, good, pool: pool, rest: Self.admin) { node async throws in
             for _ in 0..<4 { #expect(try node.get().status == 200) }
-            #expect(try await self.reason(node) == "2 failures in a row, at last connection terminated")
+            #expect(try await self.reason(node) == "2 consecutive failures, last: connection terminated")
         }
     }
 }

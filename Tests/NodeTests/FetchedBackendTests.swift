@@ -67,10 +67,10 @@ struct FetchedBackendTests {
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web?key=...\"}"
             #expect(try await node.metric("apus_source_entries\(labels)") == 1)
             let faults: [(answer: String?, reason: String)] = [
-                (Answer.status("503 Service Unavailable"), "is answered with status 503"),
-                (Answer.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is a page of HTML"),
+                (Answer.status("503 Service Unavailable"), "returned status 503"),
+                (Answer.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is an HTML page"),
                 (Answer.ok(String(repeating: "- 10.0.0.1:1\n", count: 100)), "is longer than max_size, 1024 bytes"),
-                ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", "no answer in time"), (nil, "no answer in time"),
+                ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", "response timeout"), (nil, "response timeout"),
             ]
             for fault in faults {
                 lists.set(fault.answer)

@@ -79,11 +79,11 @@ def check_reports(plane, pods):
     plane.ask("PATCH", CORE.format("apus", "services/apus/status"), {"status": {"loadBalancer": {"ingress": given}}})
     expect("Ingresses get the address of Apus's Service", until(lambda: address("paths") == address("wildcard") == given))
     expect("  but not those of another class", address("foreign") is None)
-    expect("an annotation that never existed is named in one event", len(told(plane, "shop", "invented", "nobody is limited")) == 1)
+    expect("an annotation that never existed is named in one event", len(told(plane, "shop", "invented", "no limit applies")) == 1)
     expect("so is what a snippet has in vain", told(plane, "shop", "snippet", "no effect with gzip"))
     expect("and a key of the ConfigMap", told(plane, "apus", "apus-nginx", "tls.ciphers"))
     described = run("kubectl", "describe", "ingress", "guarded", "--namespace=shop")
-    expect("kubectl describe says why a route answers 503", "routes answer 503" in described, described)
+    expect("kubectl describe says why a route answers 503", "routes return 503" in described, described)
     listed = run("kubectl", "get", "events", "--all-namespaces", "--field-selector", "source=apus")
     expect("the manual's command finds the events", "ingress/invented" in listed, listed)
     expect("a good Ingress has no event", plane.events("shop", "paths") == [], plane.events("shop", "paths"))
@@ -94,7 +94,7 @@ def check_reports(plane, pods):
     everything = run("kubectl", "get", "ingress", "--all-namespaces", "--output=yaml")
     review = subprocess.run([APUS, "import", "ingress", "-"], input=everything, capture_output=True, text=True)
     lines = review.stdout.splitlines()
-    is_right = review.returncode == 1 and "shop/paths: means the same" in lines and "shop/guarded: differs" in lines
+    is_right = review.returncode == 1 and "shop/paths: compatible" in lines and "shop/guarded: differs" in lines
     expect(f"apus import ingress: {lines[-1:]}", is_right, review.stdout + review.stderr)
 
 
@@ -174,7 +174,7 @@ def check_absence(plane, pods, chain):
         plane.ask("DELETE", f"{INGRESSES.format('shop')}/moved")
         plane.compact()
         plane.stop_server()
-        expect("a node says that the API server is away", until(lambda: "the API server gives no answer" in pods[0].command("pools")))
+        expect("a node says that the API server is away", until(lambda: "the API server does not respond" in pods[0].command("pools")))
         pods[1].configuration.write_text(pods[1].configuration.read_text().replace("kubernetes:\n", "kubernetes:\n  exclusive_hosts: true\n"))
         pods[1].start()
         expect("a node that starts without it gets ready", until(pods[1].is_ready))
@@ -195,7 +195,7 @@ def check_absence(plane, pods, chain):
     pods[0].stop()
     pods[1].start()
     until(lambda: pods[1].get("probe", "/livez", port=9902).status == 200)
-    is_honest = until(lambda: b"the API server gives no answer" in pods[1].get("probe", "/readyz", port=9902).body or "API server" in pods[1].command("status"))
+    is_honest = until(lambda: b"the API server does not respond" in pods[1].get("probe", "/readyz", port=9902).body or "API server" in pods[1].command("status"))
     expect("a node without server and members is not ready, and says why", is_honest and not pods[1].is_ready())
 
 

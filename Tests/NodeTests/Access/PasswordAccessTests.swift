@@ -134,7 +134,7 @@ struct PasswordAccessTests {
             try node.untilEnded()
         }
         let text = try directory.text(of: "access.log")
-        #expect(text.contains("\"reason\":\"unauthorized\",\"cause\":\"the password is wrong\""))
+        #expect(text.contains("\"reason\":\"unauthorized\",\"cause\":\"wrong password\""))
         #expect(text.contains("\"cause\":\"no credentials\""))
         #expect(!text.contains("hunter2") && !text.contains("Authorization"))
     }

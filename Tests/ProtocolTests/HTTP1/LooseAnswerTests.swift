@@ -90,7 +90,7 @@ struct LooseAnswerTests {
             (Answer.chunked + "x\r\n", "a chunk size is malformed"),
             (
                 "HTTP/1.1 101 X\r\nUpgrade: x\r\nConnection: upgrade\r\n\r\n",
-                "a change to a protocol that was not asked for"
+                "upgrade to a protocol that was not requested"
             ),
         ]
     )
@@ -112,10 +112,10 @@ struct LooseAnswerTests {
     @Test(
         "the log names the header that violates a generic rule",
         arguments: [
-            ("keep-alive", "5", "a field that belongs to a connection"),
-            ("te", "trailers", "a field that belongs to a connection"),
-            ("x-b", "c\u{1}", "a control character in a field value, or white space around it"),
-            ("X-B", "c", "a field name is no token in lower case"),
+            ("keep-alive", "5", "connection-specific header"),
+            ("te", "trailers", "connection-specific header"),
+            ("x-b", "c\u{1}", "header value has a control character or surrounding whitespace"),
+            ("X-B", "c", "header name is not a lowercase token"),
         ]
     )
     func fields(name: String, value: String, rule: String) async throws {

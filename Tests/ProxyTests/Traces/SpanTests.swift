@@ -141,7 +141,7 @@ import Tracing
         second.send(Self.ok)
         stage.settle()
         let (count, text) = self.spans(of: stage)
-        #expect(count == 1 && text.contains("hedge") && !text.contains("retry") && text.contains("no answer in time"))
+        #expect(count == 1 && text.contains("hedge") && !text.contains("retry") && text.contains("response timeout"))
         stage.end()
     }
 

@@ -108,7 +108,7 @@ package enum ConfigurationKeys {
     /// The template variables allowed at a key, taken from the parser's error for an unknown one.
     static func names(in text: String) -> [String] {
         self.errors(in: text).lazy.map(\.message).compactMap { error in
-            error.firstRange(of: "names are ").map { error[$0.upperBound...].split(separator: ", ").map(String.init) }
+            error.firstRange(of: "variables are ").map { error[$0.upperBound...].split(separator: ", ").map(String.init) }
         }.first ?? []
     }
 

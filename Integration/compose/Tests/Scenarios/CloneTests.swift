@@ -57,11 +57,11 @@ extension Scenarios {
         let (kept, taken) = try await (original.journal(since: since), clone.journal(since: since))
         for node in original.instances {
             let isKept = kept.contains {
-                $0.contains("another node has begun with this node's name") && $0.hasSuffix("name=\(node)")
+                $0.contains("another node started with this node's name") && $0.hasSuffix("name=\(node)")
             }
             scenario.expect(isKept, "\(original.container) does not log that another node has the name \(node)")
             let isTaken = taken.contains {
-                $0.contains("this one takes part under another") && $0.contains(" name=\(node) taken=\(node)~")
+                $0.contains("joining under a different name") && $0.contains(" name=\(node) taken=\(node)~")
             }
             scenario.expect(isTaken, "its clone does not log that its \(node) takes part under another name")
         }

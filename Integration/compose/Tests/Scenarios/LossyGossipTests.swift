@@ -22,7 +22,7 @@ extension Scenarios {
         }
         scenario.expect(result.failures.isEmpty, result.failureText)
         let deaths = try await together(ApusHost.all) { host in
-            try await host.journal(since: scenario.record.begin).count { $0.contains("member is given up") }
+            try await host.journal(since: scenario.record.begin).count { $0.contains("member declared dead") }
         }.reduce(0, +)
         scenario.expect(deaths == 0, "members were given up \(deaths) times by the journals")
     }

@@ -63,7 +63,7 @@ extension Scenarios {
         let names = hosts.flatMap(\.instances).map(\.name)
         try await eventually("host1 logs whose checks are at fault", within: .seconds(30), every: .milliseconds(200)) {
             let lines = try await ApusHost.first.journal(since: since)
-                .filter { $0.contains("a member finds most backends down that are up here") }
+                .filter { $0.contains("member reports most healthy backends as down") }
             let missing = names.filter { name in !lines.contains { $0.hasSuffix(" member=\(name)") } }
             guard missing.isEmpty else { throw SceneError("it does not name \(missing)") }
             return true

@@ -55,7 +55,7 @@ extension Scenarios {
             scenario.figure("of a folder that one host lacks: \(errors.joined())")
             let isNamed = errors.count == 1 && errors[0].hasPrefix("host3-1, host3-2: site.yaml:7:")
             scenario.expect(
-                isNamed && lacking.hasSuffix("no host has taken it\nstatus 1"),
+                isNamed && lacking.hasSuffix("no host applied it\nstatus 1"),
                 "a folder that one host lacks said \(lacking)"
             )
             try await load.wait(forMore: 200)

@@ -28,29 +28,29 @@ struct SignInRefusalTests {
 
     private static let faultsOfTokens = [
         Fault("no ID token", "no ID token") { $0.tokenAnswer["id_token"] = "" },
-        Fault("no JSON Web Token", "no JSON Web Token") { $0.tokenAnswer["id_token"] = #""a.b""# },
-        Fault("another issuer", "of another issuer") { $0.claims["iss"] = #""https://other.example""# },
-        Fault("no issuer", "of another issuer") { $0.claims["iss"] = "" },
-        Fault("another audience", "for another audience") { $0.claims["aud"] = #""other""# },
-        Fault("no audience", "for another audience") { $0.claims["aud"] = "" },
+        Fault("no JSON Web Token", "not a valid JWT") { $0.tokenAnswer["id_token"] = #""a.b""# },
+        Fault("another issuer", "issuer does not match") { $0.claims["iss"] = #""https://other.example""# },
+        Fault("no issuer", "issuer does not match") { $0.claims["iss"] = "" },
+        Fault("another audience", "audience does not match") { $0.claims["aud"] = #""other""# },
+        Fault("no audience", "audience does not match") { $0.claims["aud"] = "" },
         Fault("two audiences without azp", "to another client") { $0.claims["aud"] = #"["site", "other"]"# },
         Fault("another azp", "to another client") { $0.claims["azp"] = #""other""# },
         Fault("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.seconds) - 61)" },
-        Fault("no expiry", "lacks its subject or its times") { $0.claims["exp"] = "" },
-        Fault("no iat", "lacks its subject or its times") { $0.claims["iat"] = "" },
+        Fault("no expiry", "lacks a sub, exp or iat claim") { $0.claims["exp"] = "" },
+        Fault("no iat", "lacks a sub, exp or iat claim") { $0.claims["iat"] = "" },
         Fault("issued in the future", "not valid yet") { $0.claims["iat"] = "4102444800" },
         Fault("valid in the future", "not valid yet") { $0.claims["nbf"] = "4102444800" },
-        Fault("no subject", "lacks its subject or its times") { $0.claims["sub"] = "" },
-        Fault("another nonce", "of another sign-in") { $0.claims["nonce"] = #""other""# },
-        Fault("no nonce", "of another sign-in") { $0.claims["nonce"] = "" },
-        Fault("alg none", "not signed by an algorithm") { $0.tokenHead["alg"] = #""none""# },
-        Fault("HMAC with the secret", "not signed by an algorithm") { $0.tokenHead["alg"] = #""HS256""# },
-        Fault("an algorithm of another key", "signature is wrong") { $0.tokenHead["alg"] = #""RS256""# },
-        Fault("a wrong signature", "signature is wrong") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
-        Fault("an unknown key", "key that is not known", status: 503) { $0.signer = 1 },
-        Fault("an unknown extension", "no JSON Web Token") { $0.tokenHead["crit"] = #"["x"]"# },
-        Fault("userinfo of another person", "told of another person") { $0.userInfo["sub"] = #""bob""# },
-        Fault("userinfo of nobody", "told of another person") { $0.userInfo["sub"] = "" },
+        Fault("no subject", "lacks a sub, exp or iat claim") { $0.claims["sub"] = "" },
+        Fault("another nonce", "nonce does not match") { $0.claims["nonce"] = #""other""# },
+        Fault("no nonce", "nonce does not match") { $0.claims["nonce"] = "" },
+        Fault("alg none", "algorithm is not supported") { $0.tokenHead["alg"] = #""none""# },
+        Fault("HMAC with the secret", "algorithm is not supported") { $0.tokenHead["alg"] = #""HS256""# },
+        Fault("an algorithm of another key", "signature is invalid") { $0.tokenHead["alg"] = #""RS256""# },
+        Fault("a wrong signature", "signature is invalid") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
+        Fault("an unknown key", "key ID is unknown", status: 503) { $0.signer = 1 },
+        Fault("an unknown extension", "not a valid JWT") { $0.tokenHead["crit"] = #"["x"]"# },
+        Fault("userinfo of another person", "UserInfo sub differs") { $0.userInfo["sub"] = #""bob""# },
+        Fault("userinfo of nobody", "UserInfo sub differs") { $0.userInfo["sub"] = "" },
     ]
 
     @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: faultsOfTokens)
@@ -65,14 +65,14 @@ struct SignInRefusalTests {
     }
 
     private static let faultsOfFacts = [
-        Fault("another issuer", "calls itself") { $0.facts["issuer"] = #""https://other.example""# },
-        Fault("no issuer", "no JSON with an issuer") { $0.facts["issuer"] = "" },
-        Fault("a script as URL", "names no URLs") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
-        Fault("a line break in a URL", "names no URLs") {
+        Fault("another issuer", "issuer mismatch") { $0.facts["issuer"] = #""https://other.example""# },
+        Fault("no issuer", "not a JSON object with an issuer") { $0.facts["issuer"] = "" },
+        Fault("a script as URL", "lacks an HTTPS") { $0.facts["authorization_endpoint"] = #""javascript:go()""# },
+        Fault("a line break in a URL", "lacks an HTTPS") {
             $0.facts["authorization_endpoint"] = #""https://a/\r\nA: b""#
         },
-        Fault("no keys", "names no URLs") { $0.facts["jwks_uri"] = "" },
-        Fault("PKCE without a hash", "no PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
+        Fault("no keys", "lacks an HTTPS") { $0.facts["jwks_uri"] = "" },
+        Fault("PKCE without a hash", "not support PKCE") { $0.facts["code_challenge_methods_supported"] = #"["plain"]"# },
     ]
 
     @Test("invalid provider metadata (Discovery 4.3, RFC 9700 2.1.1)", arguments: faultsOfFacts)
@@ -144,7 +144,7 @@ struct SignInRefusalTests {
             var back = try await browser.begin()
             back["code"] = stolen["code"]
             #expect(try browser.comeBack(back).status == 403 && browser.session == nil)
-            #expect(try await site.log(of: browser.node).contains(checksVerifier ? "invalid_grant" : "another sign-in"))
+            #expect(try await site.log(of: browser.node).contains(checksVerifier ? "invalid_grant" : "nonce does not match"))
         }
     }
 

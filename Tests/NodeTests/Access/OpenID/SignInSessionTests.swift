@@ -168,7 +168,7 @@ struct SignInSessionTests {
             #expect(page.status == 503 && page.text.contains("Signing in is not possible right now"))
             #expect(try browser.isSignedIn() && halfway.comeBack(back).status == 503)
             #expect(try (0..<5).allSatisfy { _ in try browser.isSignedIn() } && site.provider.refreshes <= 1)
-            #expect(browser.node.warnings.now.contains { $0.hasPrefix("a provider cannot be used") })
+            #expect(browser.node.warnings.now.contains { $0.hasPrefix("OIDC provider unavailable") })
             #expect(try browser.open("/oauth2/sign_out").text.contains("You are signed out"))
         }
     }
