@@ -112,7 +112,7 @@ check_passwords() {
     command=$(sed -nE 's/.*(apus passwd alice [^\x60]*).*/\1/p' "$APUS_ROOT/$PAGE")
     expect "$PAGE: $command" bash -c "$command" <<<"$PASSWORD"
     htpasswd -bB /etc/apus/users root "$PASSWORD" 2>/dev/null
-    start_example Passwords
+    start_example 'Basic authentication'
     expect_status "nobody gets in without a password" 401 "$url/"
     expect_status "nor with a wrong one" 401 --user 'alice:a b' "$url/"
     expect "who has one is known to Django" matches "$(ask --user "alice:$PASSWORD" "$url/")" $'\nuser: alice\n'
@@ -124,7 +124,7 @@ check_passwords() {
     done
     expect "guesses are slowed down:$statuses" matches "$statuses" '^( 401){10}.* 429'
     end_example
-    start_example 'Who it is'
+    start_example 'Identity headers'
     expect "users have their pool" matches "$(ask --user "alice:$PASSWORD" "$url/")" 'at 10.0.1.10.*user: alice'
     expect "and the administrator another" matches "$(ask --user "root:$PASSWORD" "$url/")" 'at 10.0.1.20.*user: root'
     end_example
@@ -168,7 +168,7 @@ start_oauth2_proxy() {
 
 check_oauth2_proxy() {
     local url='https://site.example.com/report?from=1&to=a%26b' own
-    start_oauth2_proxy 'It runs with'
+    start_oauth2_proxy 'Start oauth2-proxy with'
     start_example oauth2-proxy
     expect_status "a program gets 401" 401 "$url"
     browse "$url"
@@ -176,9 +176,9 @@ check_oauth2_proxy() {
         'x-auth-request-email: ann@example.com'
     end_example
     kill_group "$OAUTH2"
-    own=$(grep --only-matching 'sign_in: https[^`]*' "$APUS_ROOT/$PAGE")
-    start_oauth2_proxy 'On a host of its own' --reverse-proxy --set-xauthrequest
-    start_example oauth2-proxy "s|sign_in: .*|$own|"
+    own=$(grep --only-matching 'login_url: https[^`]*' "$APUS_ROOT/$PAGE")
+    start_oauth2_proxy 'On a separate host' --reverse-proxy --set-xauthrequest
+    start_example oauth2-proxy "s|login_url: .*|$own|"
     browse "$url"
     expect_shown "also from a host of its own" "$url" 'GET /report?from=1&to=a%26b' 'x-auth-request-user: ann'
     end_example
@@ -188,14 +188,14 @@ check_oauth2_proxy() {
 check_tokens() {
     local provider=https://login.example.com query key
     query='response_type=id_token&client_id=api&redirect_uri=http://localhost:3000/page&scope=openid&nonce=1'
-    start_example 'Tokens and pages of other origins'
+    start_example 'JWT and CORS'
     browse "$provider/authorize/?$query"
     expect_shown "a page of another origin reads its API by a token" '200 GET /orders' 'x-user: ann' 'x-roles: reader,writer'
     expect_shown "and why it is refused" '401 401 Unauthorized'
     expect_shown "browsers send none for events" 'events: refused'
     end_example
     key=$(grep --only-matching 'query: access_token' "$APUS_ROOT/$PAGE")
-    start_example 'Tokens and pages of other origins' "s|^( *)audience: .*|&\n\1$key|"
+    start_example 'JWT and CORS' "s|^( *)audience: .*|&\n\1$key|"
     browse "$provider/authorize/?$query"
     expect_shown "unless it may come in the URL" 'events: GET /events?from=1' 'x-user: ann'
     expect "from where it gets into no log" test "$(grep --count access_token "$WORK/access.log")" = 0

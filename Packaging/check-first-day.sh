@@ -145,12 +145,12 @@ check_certificate() {
     on cp /etc/apus/shop.pem /etc/apus/web.pem
     on sh -c 'cat /etc/apus/shop.key >>/etc/apus/web.pem; chgrp apus /etc/apus/*.key /etc/apus/web.pem; chmod 640 /etc/apus/*.key /etc/apus/web.pem'
     inline docs/https.md 'sudo /usr/libexec/apus/hold-port https'
-    use docs/https.md 'Certificates of your own'
+    use docs/https.md 'Certificate files'
     expect_answer "HTTPS with the certificate" 200 --cacert /etc/apus/shop.pem --resolve shop.example.com:443:127.0.0.1 https://shop.example.com/
 }
 
 check_redirect() {
-    use docs/https.md 'From a domain name to a site'
+    use docs/https.md 'Enabling HTTPS'
     expect "plain HTTP is sent to HTTPS" wait_until 5 is_sent_to_https
 }
 
@@ -169,7 +169,7 @@ check_sticky() {
 check_password() {
     find_inline docs/access.md 'apus passwd alice '
     expect "docs/access.md: $COMMAND" on bash -c "$COMMAND <<<'a password'"
-    use docs/access.md Passwords
+    use docs/access.md 'Basic authentication'
     expect_answer "without the password" 401 https://localhost/
     expect_answer "with it" 200 --user 'alice:a password' https://localhost/
 }
@@ -200,7 +200,7 @@ backends_that_answer() {
 }
 
 check_drain() {
-    use docs/balancing.md 'Retries and hedges'
+    use docs/balancing.md 'Retries and hedging'
     inline docs/operating.md 'apus drain ' POOL/BACKEND web/10.0.1.10:8000
     expect "requests go elsewhere" test "$(backends_that_answer)" = 10.0.1.11
 }

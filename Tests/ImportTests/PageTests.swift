@@ -25,7 +25,7 @@ import Testing
                 "`upstream`":
                     "upstream web { server 10.0.1.10:8000; ROW } server { location / { proxy_pass http://web; } }",
                 "`server`": "server { ROW location / { proxy_pass http://10.0.1.10:8000; } }",
-                "site of files": "server { ROW }",
+                "static site": "server { ROW }",
                 "`http`": "ROW server { location / { add_header A $new; add_header B $site; add_header C $inside; "
                     + "limit_req zone=a; proxy_pass http://10.0.1.10:8000; } }",
                 "`location`": "server { location /app/ { ROW proxy_pass http://10.0.1.10:8000; } }",

@@ -39,18 +39,18 @@ import Testing
         Limit("backends of a pool") { count in listener + "pools: {a: {backends: [\(list(count) { "x\($0):1" })]}}\n" },
         Limit("routes of a listener") { count in web("routes: [\(list(count) { "{match: {path: /\($0)}, pool: a}" })]")
         },
-        Limit("routes of a listener for udp") { count in
+        Limit("routes of a UDP listener") { count in
             web("protocol: udp, routes: [\(list(count) { "{match: {client: 10.0.0.\($0 % 256)}, pool: a}" })]")
         },
         Limit("hosts of a route") { count in route("match: {host: [\(list(count) { "x\($0)" })]}, pool: a") },
         Limit("methods of a route") { count in route("match: {methods: [\(list(count) { "X\($0)" })]}, pool: a") },
-        Limit("headers that a route asks for") { count in
+        Limit("header conditions of a route") { count in
             route("match: {headers: {\(list(count) { "x\($0): a" })}}, pool: a")
         },
         Limit("media types that are compressed") { count in
             web("pool: a, compression: {types: [\(list(count) { "x/t\($0)" })]}")
         },
-        Limit("texts of one kind that are rewritten back") { count in
+        Limit("entries of a rewrite_back mapping") { count in
             web("pool: a, rewrite_back: {locations: {\(list(count) { "/a\($0): /b" })}}")
         },
         Limit("pools of a route") { count in
@@ -60,7 +60,7 @@ import Testing
         Limit("certificates of a listener") { count in
             web("pool: a, tls: {certificates: [\(list(count) { "/c\($0)" })]}")
         },
-        Limit("names that a listener orders certificates for") { count in
+        Limit("ACME names of a listener") { count in
             web("pool: a, tls: {auto: [\(list(count) { "n\($0).test" })]}")
                 + "certificates: {dns: {exec: /hook}}\n"
         },
@@ -73,16 +73,16 @@ import Testing
         Limit("name servers") { count in
             listener + pool + "resolver: {servers: [\(list(count) { "10.0.0.\($0)" })]}\n"
         },
-        Limit("fields that are set") { count in
+        Limit("headers that are set") { count in
             route("pool: a, request_headers: {set: {\(list(count) { "x\($0): a" })}}")
         },
-        Limit("values of a field") { count in
+        Limit("values of a header") { count in
             route("pool: a, request_headers: {set: {x: [\(list(count) { "a\($0)" })]}}")
         },
-        Limit("bytes of a value or an expression") { count in
+        Limit("bytes of a value or regex") { count in
             route("pool: a, match: {path_regex: \(String(repeating: "x", count: count))}")
         },
-        Limit("names in ${} of a text") { count in
+        Limit("variables in a template") { count in
             route("respond: {body: \"\(String(repeating: "${host}", count: count))\"}")
         },
         Limit("steps of a JSON pointer") { count in
@@ -96,7 +96,7 @@ import Testing
             listener + pool
                 + "x-a: \(String(repeating: "[", count: count - 1))\(String(repeating: "]", count: count - 1))\n"
         },
-        Limit("values that references of a file stand for") { count in
+        Limit("values expanded from YAML aliases per file") { count in
             // A list of 999 elements has 1000 values.
             let references = list(count / 1_000) { _ in "*a" } + (count.isMultiple(of: 1_000) ? "" : ", *b")
             return listener + pool + "x-a: &a [\(list(999) { "\($0)" })]\nx-b: &b 1\nx-c: [\(references)]\n"
