@@ -1,6 +1,6 @@
 # The node of sites.yml: containers bring the sites.
 docker: {url: "http://engine:2375", listener: secure}
-certificates: {authority: letsencrypt}
+certificates: {acme_server: letsencrypt}
 
 listeners:
   secure: {address: "0.0.0.0:8443", tls: auto}

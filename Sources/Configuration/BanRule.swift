@@ -27,7 +27,7 @@ package struct BanRule: Sendable, Equatable {
         /// A request was rejected by a limit, by a route or as malformed.
         case refusals
         /// A password or a token was wrong.
-        case failedSignIns = "failed_sign_ins"
+        case failedSignIns = "failed_logins"
         case requests
     }
 

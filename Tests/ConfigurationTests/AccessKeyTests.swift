@@ -49,7 +49,7 @@ struct AccessKeyTests {
                     basic_auth: {users: {alice: "{PLAIN}a"}, realm: Team, user_header: X-User}
                     cors: {origins: "*", methods: [GET], headers: x-a, expose_headers: [x-b], max_age: 10m}
                     pool: api
-                  - forward_auth: {pool: auth, path: "/verify?a=b", copy_headers: Remote-User, sign_in: "https://auth.example/"}
+                  - forward_auth: {pool: auth, path: "/verify?a=b", copy_headers: Remote-User, login_url: "https://auth.example/"}
                     cors: {origins: ["https://*.a.example", "http://localhost:*"], credentials: true}
                     pool: api
             """
@@ -80,12 +80,13 @@ struct AccessKeyTests {
             ("forward_auth: {path: /}", "required key is missing; the pool of the auth service"),
             ("forward_auth: {pool: ap}", "did you mean"),
             ("forward_auth: {pool: api, path: verify}", "must be a path such as"),
-            ("forward_auth: {pool: api, sign_in: //evil}", "must be a URL or a path"),
+            ("forward_auth: {pool: api, login_url: //evil}", "must be a URL or a path"),
             ("jwt: {issuer: a}", "the JWKS file that verifies tokens"),
             ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "exclude each other; keep one"),
             ("jwt: {jwks_url: a.example/keys}", "must be a URL such as"),
-            ("forward_auth: {pool: api, sign_in_for: people}", "must be browsers, all or none"),
-            ("forward_auth: {pool: api, return_to: url}", "has no effect without sign_in"),
+            ("forward_auth: {pool: api, sign_in: /a, login_url: /b}", "is an older name for login_url"),
+            ("forward_auth: {pool: api, login_for: people}", "must be browsers, all or none"),
+            ("forward_auth: {pool: api, return_to: url}", "has no effect without login_url"),
             ("jwt: {jwks_file: /a, query: \"\"}", "must be the name of a parameter"),
             ("cors: {methods: GET}", "required key is missing; the allowed origins"),
             ("cors: {origins: a.example}", "must be an origin such as"),

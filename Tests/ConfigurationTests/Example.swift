@@ -23,7 +23,7 @@ enum Example {
           web:
             address: "[::]:8080"
             protocol: http
-            limits: {header_size: 64KiB, header_fields: 50, body_size: 1GiB}
+            limits: {header_size: 64KiB, header_count: 50, body_size: 1GiB}
             timeouts: {head: 3s, body: 250ms, idle: 2m}
             routes:
               - match:

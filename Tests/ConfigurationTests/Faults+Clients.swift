@@ -8,18 +8,18 @@ extension ErrorTextTests {
             "listeners.web.via: must be a name for this node, such as apus, got \"two words\"; use letters, digits, - and ."
         ),
         Fault(
-            Sample.listener("trusted_fields: x-real-ip"),
+            Sample.listener("trusted_headers: x-real-ip"),
             "8:21",
             """
-            listeners.web.trusted_fields: has no effect without trusted_proxies, since only their headers are trusted; \
+            listeners.web.trusted_headers: has no effect without trusted_proxies, since only their headers are trusted; \
             add them
             """
         ),
         Fault(
-            Sample.listener("trusted_proxies: 10.0.0.1", "trusted_fields: [x-forwarded-prot]"),
+            Sample.listener("trusted_proxies: 10.0.0.1", "trusted_headers: [x-forwarded-prot]"),
             "9:22",
             """
-            listeners.web.trusted_fields[0]: must be x-forwarded-port, x-forwarded-prefix or x-real-ip, got \
+            listeners.web.trusted_headers[0]: must be x-forwarded-port, x-forwarded-prefix or x-real-ip, got \
             x-forwarded-prot; did you mean "x-forwarded-port"?
             """
         ),
@@ -62,7 +62,7 @@ extension ErrorTextTests {
             """
             listeners.web.proxy_protocol: unknown key; known keys are socket, address, protocol, routes, pool, limits, \
             timeouts, tls, http2, http3, upgrades, sessions, traces, accept_from, ban, accept_proxy, \
-            trusted_proxies, trusted_fields, \
+            trusted_proxies, trusted_headers, \
             via, max_connections, max_requests, rate_limit, client_limit, error_pages, intercept_errors, compression, \
             rewrite_back, response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """

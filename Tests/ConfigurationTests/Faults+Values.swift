@@ -96,24 +96,24 @@ extension ErrorTextTests {
             "listeners.web.limits.body_size: must be unlimited or a size such as 512B, 64KiB, 1MiB or 1GiB, got none"
         ),
         Fault(
-            Sample.listener("limits: {header_fields: 0}"),
+            Sample.listener("limits: {header_count: 0}"),
             "8:29",
-            "listeners.web.limits.header_fields: must be 1 to 1000, got 0"
+            "listeners.web.limits.header_count: must be 1 to 1000, got 0"
         ),
         Fault(
-            Sample.listener("limits: {header_fields: 1001}"),
+            Sample.listener("limits: {header_count: 1001}"),
             "8:29",
-            "listeners.web.limits.header_fields: must be 1 to 1000, got 1001"
+            "listeners.web.limits.header_count: must be 1 to 1000, got 1001"
         ),
         Fault(
-            Sample.listener("limits: {header_fields: 010}"),
+            Sample.listener("limits: {header_count: 010}"),
             "8:29",
-            "listeners.web.limits.header_fields: must be 1 to 1000, got 010"
+            "listeners.web.limits.header_count: must be 1 to 1000, got 010"
         ),
         Fault(
-            Sample.listener("limits: {header_fields: ten}"),
+            Sample.listener("limits: {header_count: ten}"),
             "8:29",
-            "listeners.web.limits.header_fields: must be 1 to 1000, got ten"
+            "listeners.web.limits.header_count: must be 1 to 1000, got ten"
         ),
         Fault(Sample.pool("critical: maybe"), "8:15", "pools.api.critical: must be true or false, got maybe"),
         Fault(Sample.pool("keepalive: [1]"), "8:16", "pools.api.keepalive: must be 0 to 10000, got a list"),

@@ -46,7 +46,7 @@ struct OpenIDKeyTests {
             ("openid: {\(client), allow: {group: ops}}", "did you mean \"groups\"?"),
             ("openid: {\(client), allow: {domains: \"@a.example\"}}", "write what follows the @"),
             ("openid: {\(client), claim_headers: {host: sub}}", "host cannot be changed here"),
-            ("openid: {\(client), signed_out: /bye}", "the URL of a page"),
+            ("openid: {\(client), post_logout_url: /bye}", "the URL of a page"),
             ("openid: {\(client)}, basic_auth: /a", "basic_auth and openid exclude each other"),
         ]
     )

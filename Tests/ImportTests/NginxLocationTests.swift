@@ -18,7 +18,7 @@ import Testing
     )
     func inheritedPlaces(text: String) throws {
         let yaml = try server(text).yaml
-        #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {folder: /www}\n      - "), "\(yaml)")
+        #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
     }
 
     @Test("try_files next to proxy_pass does not expose the backend")

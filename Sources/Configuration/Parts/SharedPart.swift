@@ -8,9 +8,9 @@ extension Configuration {
 
         static func read(_ field: Field) -> Self? {
             guard case .mapping = field.value else { return field.boolean() == true ? Self() : nil }
-            guard let section = Section(field, keys: ["folder", "token_file"]) else { return nil }
+            guard let section = Section(field, keys: ["directory", "token_file"]) else { return nil }
             var rollouts = Self()
-            rollouts.folder = section.read("folder", default: rollouts.folder) { $0.absolutePath(of: "a directory") }
+            rollouts.folder = section.read("directory", default: rollouts.folder) { $0.absolutePath(of: "a directory") }
             rollouts.tokenFile = section.readOptional("token_file") { field in
                 let path = field.absolutePath(of: "a file")
                 if let path { field.report.expect(file: .adminTokens(path), at: field) }

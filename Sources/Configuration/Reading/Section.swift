@@ -1,6 +1,8 @@
 /// A mapping with known keys.
 struct Section {
     let field: Field
+    /// The legacy name under which a key is written, by its current name.
+    private var aliases: [String: String] = [:]
 
     /// Wraps a mapping and reports its unknown keys.
     ///
@@ -20,8 +22,15 @@ struct Section {
         }
         self.field = field
         for entry in entries where !keys.contains(entry.key) {
+            let name = LegacyNames.resolve(entry.key)
+            if keys.contains(name), field.entry(name) == nil {
+                aliases[name] = entry.key
+                continue
+            }
             let message =
-                if later.contains(entry.key) {
+                if keys.contains(name) {
+                    "is an older name for \(name), which is also set; remove it"
+                } else if later.contains(entry.key) {
                     "not supported by this version; remove it"
                 } else {
                     "unknown key" + Self.hint(for: entry.key, among: keys, report: field.report)
@@ -48,7 +57,11 @@ struct Section {
     }
 
     /// The value of a key; nil when the section has no such key.
-    func field(_ key: String) -> Field? { field.entry(key) }
+    func field(_ key: String) -> Field? {
+        var value = field.entry(aliases[key] ?? key)
+        value?.schemaPath = field.schemaPath(of: key)
+        return value
+    }
 
     /// The value of a required key; `purpose` explains the key in the error message.
     func required(_ key: String, _ purpose: String) -> Field? {

@@ -47,7 +47,7 @@ extension Route.ForwardAuth {
     private static let headerLimit = 64
 
     static func read(_ field: Field, pools: PoolNames) -> Self? {
-        let keys = ["pool", "path", "host", "send_headers", "copy_headers", "sign_in", "sign_in_for", "return_to"]
+        let keys = ["pool", "path", "host", "send_headers", "copy_headers", "login_url", "login_for", "return_to"]
         guard let section = Section(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
             field.address(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
@@ -56,7 +56,7 @@ extension Route.ForwardAuth {
             section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestFieldName() }
         }
         let copied = names("copy_headers") ?? []
-        let signIn = section.readOptional("sign_in") { field in
+        let signIn = section.readOptional("login_url") { field in
             field.address(expecting: "a URL or a path such as /oauth2/sign_in") { text in
                 ["/", "http://", "https://"].contains { text.hasPrefix($0) }
             }
@@ -67,13 +67,13 @@ extension Route.ForwardAuth {
             if host?.contains("${") == true { field.fail("the auth service's host is fixed; remove ${}") }
             return host
         }
-        let readers = section.readOptional("sign_in_for") { field in
+        let readers = section.readOptional("login_for") { field in
             field.choice(of: SignInFor.allCases.map(\.rawValue)).flatMap(SignInFor.init)
         }
         let way = section.readOptional("return_to") { field in
             field.choice(of: WayBack.allCases.map(\.rawValue)).flatMap(WayBack.init)
         }
-        if signIn == nil { section.field("return_to")?.fail("has no effect without sign_in; remove it") }
+        if signIn == nil { section.field("return_to")?.fail("has no effect without login_url; remove it") }
         guard let pool = section.required("pool", "the pool of the auth service").flatMap(pools.index) else {
             return nil
         }

@@ -42,15 +42,15 @@ extension BanRule {
 
     private mutating func readCounting(_ section: Section) {
         for field in section.field("counts")?.list(
-            of: "refusals, failed_sign_ins, requests and statuses",
+            of: "refusals, failed_logins, requests and statuses",
             limit: Self.listLimit
         ) ?? [] {
             if let range = field.value.scalar.flatMap(Answers.statuses) {
                 statuses.append(range)
-            } else if let offense = field.value.scalar.flatMap(Offense.init) {
+            } else if let offense = field.value.scalar.map(LegacyNames.resolve).flatMap(Offense.init) {
                 offenses.insert(offense)
             } else {
-                field.failExpecting("refusals, failed_sign_ins, requests, or a status 400 to 599 such as 404 or 4xx")
+                field.failExpecting("refusals, failed_logins, requests, or a status 400 to 599 such as 404 or 4xx")
             }
         }
         for field in section.field("paths")?.list(of: "paths", limit: Self.listLimit) ?? [] {

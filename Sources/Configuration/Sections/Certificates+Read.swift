@@ -2,14 +2,14 @@ import Base
 
 extension Certificates {
     static func read(_ field: Field) -> Self? {
-        let keys = ["email", "authority", "account", "challenge", "dns", "profile", "chain"]
+        let keys = ["email", "acme_server", "account", "challenge", "dns", "profile", "chain"]
         guard let section = Section(field, keys: keys) else { return nil }
         var certificates = Self()
         certificates.email = section.readOptional("email", readEmail)
-        certificates.authority = section.read("authority", default: certificates.authority, Authority.read)
+        certificates.authority = section.read("acme_server", default: certificates.authority, Authority.read)
         certificates.account = section.readOptional("account", Account.read)
         if certificates.authority == Authority.zeroSSL, section.field("account") == nil {
-            section.field("authority")?
+            section.field("acme_server")?
                 .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website")
         }
         certificates.dns = section.readOptional("dns", DNS.read)

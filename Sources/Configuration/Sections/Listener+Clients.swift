@@ -1,12 +1,12 @@
 extension Listener {
     /// The keys for trusted proxies and the Via header.
-    static let clientKeys = ["accept_proxy", "trusted_proxies", "trusted_fields", "via"]
+    static let clientKeys = ["accept_proxy", "trusted_proxies", "trusted_headers", "via"]
 
     mutating func readClients(_ section: Section) {
         acceptProxy = section.field("accept_proxy")?.addressRanges() ?? []
         via = section.readOptional("via") { $0.viaName() }
         trustedProxies = section.field("trusted_proxies")?.addressRanges() ?? []
-        guard let fields = section.field("trusted_fields") else { return }
+        guard let fields = section.field("trusted_headers") else { return }
         let names = TrustedField.allCases.map(\.rawValue)
         trustedFields = fields.list(of: "header names", limit: names.count)
             .compactMap { $0.choice(of: names).flatMap(TrustedField.init) }

@@ -149,12 +149,12 @@ extension Section {
 
 extension Listener.Limits {
     static func read(_ field: Field) -> Self? {
-        let keys = ["header_size", "header_fields", "body_size", "concurrent_streams", "min_rate"]
+        let keys = ["header_size", "header_count", "body_size", "concurrent_streams", "min_rate"]
         guard let section = Section(field, keys: keys) else { return nil }
         let standard = defaults
         return Self(
             headerSize: section.read("header_size", default: standard.headerSize) { $0.size(in: 1 << 10...1 << 20) },
-            headerFields: section.read("header_fields", default: standard.headerFields) { $0.integer(in: 1...1_000) },
+            headerFields: section.read("header_count", default: standard.headerFields) { $0.integer(in: 1...1_000) },
             bodySize: section.readOptional("body_size") { field in
                 if case .bytes(let size) = Route.BodySize.read(field) { size } else { nil }
             },

@@ -7,7 +7,7 @@ extension Listener {
     /// Parses a listener with `protocol: tcp`; nil if it has no usable address.
     static func readStreams(_ name: String, _ section: Section, pools: PoolNames) -> Listener? {
         let others = [
-            "limits", "trusted_proxies", "trusted_fields", "via", "http2", "http3", "upgrades", "max_requests",
+            "limits", "trusted_proxies", "trusted_headers", "via", "http2", "http3", "upgrades", "max_requests",
             "traces",
         ]
         for key in others + Answers.keys + AccessKeys.names {

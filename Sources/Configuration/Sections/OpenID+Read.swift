@@ -1,6 +1,6 @@
 extension Route.OpenID {
     private static let clientKeys = [
-        "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "signed_out",
+        "issuer", "client_id", "client_secret", "ca", "scopes", "path", "session", "post_logout_url",
     ]
 
     /// `outer` is the listener's settings; a route without its own client inherits them and may override the rules.
@@ -49,7 +49,7 @@ extension Route.OpenID {
         client.lifetime = section.read("session", default: client.lifetime) {
             $0.duration(in: .seconds(1) ... .seconds(90 * 86_400))
         }
-        client.signedOut = section.readOptional("signed_out") { $0.webURL(expecting: "the URL of a page")?.text }
+        client.signedOut = section.readOptional("post_logout_url") { $0.webURL(expecting: "the URL of a page")?.text }
         return issuer == nil || id == nil ? nil : client
     }
 

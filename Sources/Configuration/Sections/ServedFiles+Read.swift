@@ -5,9 +5,9 @@ extension Route.Files {
     /// Parses `files`: a directory path, or a mapping with options.
     static func read(_ field: Field) -> Self? {
         if field.value.scalar != nil { return folder(field).map { Self(folder: $0) } }
-        let keys = ["folder", "index", "try", "precompressed", "hidden", "types"]
+        let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
         guard let section = Section(field, keys: keys) else { return nil }
-        guard let path = section.required("folder", "whose files are served").flatMap(folder) else { return nil }
+        guard let path = section.required("directory", "whose files are served").flatMap(folder) else { return nil }
         var files = Self(folder: path)
         files.index = section.read("index", default: files.index) { field in
             field.list(of: "index file names", limit: nameLimit).compactMap(readName)

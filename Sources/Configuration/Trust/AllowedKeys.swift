@@ -18,7 +18,7 @@ enum AllowedKeys {
             listeners.routes.client_limit.key: cookie header
             listeners.routes.compression: encodings level min_size types
             listeners.routes.cors: credentials expose_headers headers max_age methods origins
-            listeners.routes.forward_auth: copy_headers host path pool return_to send_headers sign_in sign_in_for
+            listeners.routes.forward_auth: copy_headers host path pool return_to send_headers login_url login_for
             listeners.routes.jwt: audience claim_headers cookie issuer leeway query
             listeners.routes.limits: body_size
             listeners.routes.match: host methods path path_prefix path_regex
@@ -75,10 +75,10 @@ enum AllowedKeys {
             : include
             certificates: chain challenge email profile
             certificates.account: hmac_file key_id
-            certificates.authority: ca url
+            certificates.acme_server: ca url
             drain: deadline notice
             listeners: accept_from accept_proxy address error_pages http2 http3 intercept_errors max_connections
-            listeners: max_requests pool protocol request_id socket trusted_fields trusted_proxies upgrades via
+            listeners: max_requests pool protocol request_id socket trusted_headers trusted_proxies upgrades via
             listeners.ban: count counts except for max paths within
             listeners.ban.key: cookie header
             listeners.ban.lists: headers interval url
@@ -87,10 +87,11 @@ enum AllowedKeys {
             listeners.client_limit.key: cookie header
             listeners.compression: encodings level min_size types
             listeners.cors: credentials expose_headers headers max_age methods origins
-            listeners.forward_auth: copy_headers host path pool return_to send_headers sign_in sign_in_for
+            listeners.forward_auth: copy_headers host path pool return_to send_headers login_url login_for
             listeners.jwt: audience claim_headers cookie issuer jwks_file jwks_url leeway query
-            listeners.limits: body_size concurrent_streams header_fields header_size min_rate
-            listeners.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session signed_out
+            listeners.limits: body_size concurrent_streams header_count header_size min_rate
+            listeners.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
+            listeners.openid: post_logout_url
             listeners.openid.allow: claims domains emails groups
             listeners.rate_limit: burst except per requests
             listeners.rate_limit.key: cookie header
@@ -103,11 +104,11 @@ enum AllowedKeys {
             listeners.routes.ban: count counts except for max paths within
             listeners.routes.ban.key: cookie header
             listeners.routes.basic_auth: users_file
-            listeners.routes.files: folder hidden index precompressed try types
+            listeners.routes.files: directory hidden index precompressed try types
             listeners.routes.jwt: jwks_file jwks_url
             listeners.routes.match.maps: exact prefix present regex
             listeners.routes.openid: ca claim_headers client_id client_secret groups_claim issuer path scopes session
-            listeners.routes.openid: signed_out
+            listeners.routes.openid: post_logout_url
             listeners.routes.openid.allow: claims domains emails groups
             listeners.sessions: limit responses
             listeners.timeouts: body head idle

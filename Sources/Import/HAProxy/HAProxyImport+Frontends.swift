@@ -206,7 +206,7 @@ extension HAProxyImport {
         {
             listener.settings["trusted_proxies"] = .list(front.patterns.map { .text($0.text) })
         }
-        if field == .header("x-real-ip") { listener.settings["trusted_fields"] = "x-real-ip" }
+        if field == .header("x-real-ip") { listener.settings["trusted_headers"] = "x-real-ip" }
     }
 
     private func readSettings(of listener: inout Site.Listener, _ section: HAProxySection, _ bind: HAProxyBind) {

@@ -78,7 +78,7 @@ struct NginxFolder {
 
     /// The keys of `files`.
     var settings: Settings {
-        var settings = Settings(entries: [.init(key: "folder", value: .text(path))])
+        var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !index.isEmpty, index != ["index.html"] { settings["index"] = .list(index.map { .text($0) }) }
         if !places.isEmpty { settings["try"] = .list(places.map { .text($0) }) }
         if isPrecompressed { settings["precompressed"] = "true" }

@@ -111,7 +111,7 @@ extension NginxImport {
         settings["path"] = .text(target.path ?? directive.argument)
         let fields = scope.all("auth_request_set").compactMap { NginxText.answered($0).map { Setting.text($0) } }
         if !fields.isEmpty { settings["copy_headers"] = .list(fields) }
-        settings["sign_in"] = signIn(in: scope, places).map { .text($0) }
+        settings["login_url"] = signIn(in: scope, places).map { .text($0) }
         return .key("forward_auth", .mapping(settings))
     }
 

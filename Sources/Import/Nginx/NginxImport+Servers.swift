@@ -139,7 +139,7 @@ extension NginxImport {
             }
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
-            if field == "x-real-ip" { listener.settings["trusted_fields"] = "x-real-ip" }
+            if field == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
             if !["x-real-ip", "x-forwarded-for"].contains(field), let header = scope.last("real_ip_header") {
                 let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
                 listener.comments.append(remarks.add(.missing, header.text, at: header.place, advice))

@@ -4,7 +4,7 @@ import ApusConfiguration
 enum Order {
     private static let keys = [
         // Listeners.
-        "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_fields",
+        "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_headers",
         "sessions",
         "max_connections",
         "limits", "upgrades", "request_id",

@@ -161,10 +161,10 @@ extension IngressSite {
         keys["path"] = .text(url.target)
         let copied = annotations.list(prefix + "auth-response-headers")
         if !copied.isEmpty { keys["copy_headers"] = .list(copied.map(Setting.text)) }
-        keys["sign_in"] = annotations.read(prefix + "auth-signin", expecting: "a URL with no variable but $host") {
+        keys["login_url"] = annotations.read(prefix + "auth-signin", expecting: "a URL with no variable but $host") {
             Self.signIn($0).map(Setting.text)
         }
-        if keys["sign_in"] != nil { (keys["sign_in_for"], keys["return_to"]) = ("all", "url") }
+        if keys["login_url"] != nil { (keys["login_for"], keys["return_to"]) = ("all", "url") }
         return .mapping(keys)
     }
 

@@ -29,7 +29,11 @@ struct ReleasedConfigurationTests {
     @Test("every released key is still known and used by a recorded configuration", arguments: Release.allCases)
     func keys(release: Release) throws {
         let file = "configurations/keys.txt"
-        #expect(try release.missing(in: file, from: ConfigurationKeys.paths.sorted()) == [])
+        let paths = ConfigurationKeys.paths
+        let aliases = ((try? release.lines(of: file)) ?? []).filter { path in
+            paths.contains(path.split(separator: ".").map { LegacyNames.resolve("\($0)") }.joined(separator: "."))
+        }
+        #expect(try release.missing(in: file, from: paths.union(aliases).sorted()) == [])
         let known = Set(try release.lines(of: file))
         var used: Set<String> = []
         for name in try Self.names(of: release) {
