@@ -118,25 +118,21 @@ struct WrittenHead {
             self.host = field.value
             return
         case .xForwardedProto: self.clientScheme = field.value
-        case .cookie, .setCookie: isSecret = true
-        case .other: isSecret = self.note(field)
+        case .authorization, .cookie, .setCookie: isSecret = true
+        case .other: self.note(field)
         default: break
         }
         table.add(field.name, field.value, isSecret: isSecret)
     }
 
     /// Records values such as the WebSocket key.
-    ///
-    /// Returns whether the header is sensitive.
-    private mutating func note(_ field: WrittenField) -> Bool {
+    private mutating func note(_ field: WrittenField) {
         switch field.name.count {
         case 12 where ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("content-type")):
             self.isGRPC = field.value.isGRPC
-        case 13: return ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("authorization"))
         case 17 where ASCII.equals(field.name, lowercase: UnsafeRawBufferPointer("sec-websocket-key")):
             self.key = WebSocketKey(String(decoding: field.value, as: UTF8.self))
         default: break
         }
-        return false
     }
 }
