@@ -71,7 +71,7 @@ enum TrailerField {
     private static func isForwarding(_ name: UnsafeRawBufferPointer) -> Bool {
         switch name.count {
         case 3: ASCII.equals(name, "via")
-        case 9: ASCII.equals(name, "forwarded")
+        case 9: ASCII.equals(name, "forwarded") || ASCII.equals(name, "x-real-ip")
         case 12: ASCII.equals(name, "proxy-status")
         case 25: ASCII.equals(name, "strict-transport-security") || isXForwarded(name)
         default: isXForwarded(name)
