@@ -117,7 +117,7 @@ struct Comparison {
             ? 0 : Double(now.others.requests) * Double(before.own.requests) / Double(before.others.requests)
         if expected >= 200, Double(now.own.requests) < expected / 10 {
             found.append(
-                "\(now.own.requests) requests came, where its former part of the traffic is \(Int(min(expected, 1e15)))"
+                "\(now.own.requests) requests received; its previous share of traffic predicts \(Int(min(expected, 1e15)))"
             )
         }
         return (found, presentTrouble != nil || deviations.contains { $0 > Self.deviations.doubtful })

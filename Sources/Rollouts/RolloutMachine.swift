@@ -160,7 +160,7 @@ package struct RolloutMachine: Sendable {
                 } else if !errors.isEmpty {
                     .end(.rejected, errors)
                 } else {
-                    missing.isEmpty ? .pass : .end(.abandoned, ["no check in time by \(Self.listed(missing))"])
+                    missing.isEmpty ? .pass : .end(.abandoned, ["validation timed out on \(Self.listed(missing))"])
                 }
         } else {
             verdict =
@@ -225,7 +225,7 @@ package struct RolloutMachine: Sendable {
         }
         // An absent host in a later step catches up when it returns, unless the revision may have caused its absence.
         if !isWhole, isFirst || course.comparison != nil {
-            return .end(.abandoned, ["\(hosts) fell silent, or did not take it"])
+            return .end(.abandoned, ["\(hosts) stopped responding or did not apply the revision"])
         }
         let compared = standings.filter {
             watched.contains($0.key) ? serving.contains($0.key) : $0.value.serves != rollout.edition
@@ -235,7 +235,7 @@ package struct RolloutMachine: Sendable {
             (course.comparison, course.began) = (Comparison(watching: serving, compared, for: time, now: now), now)
         }
         if let name = course.comparison?.add(compared, now: now) {
-            return .end(.rejected, ["\(name) has started anew with it"])
+            return .end(.rejected, ["\(name) restarted with the new revision"])
         }
         guard time > 0, let comparison = course.comparison else { return .pass }
         let (elapsed, requests) = (now - course.began, comparison.total.requests)
@@ -251,7 +251,7 @@ package struct RolloutMachine: Sendable {
             let wanted = lacksRequests ? " of \(rollout.wish.requests)" : ""
             return .wait("watching \(hosts): \(elapsed / 1_000) of \(time / 1_000) s, \(requests)\(wanted) requests")
         }
-        let remedy = "send it more, or name fewer by --requests"
+        let remedy = "send more traffic, or lower --requests"
         return lacksRequests
             ? .end(
                 .abandoned,

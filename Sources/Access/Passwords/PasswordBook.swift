@@ -46,7 +46,8 @@ package struct PasswordBook: Sendable, Equatable {
             guard let hash = PasswordHash(String(decoding: parts[1], as: UTF8.self)) else {
                 throw Fault(
                     line: number + 1,
-                    text: "invalid password hash; regenerate it with apus passwd or htpasswd -B"
+                    text: "invalid password hash for user \(name.prefix(64).debugDescription); "
+                        + "regenerate it with apus passwd or htpasswd -B"
                 )
             }
             add(name, hash)
