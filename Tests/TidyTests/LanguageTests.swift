@@ -29,6 +29,25 @@ struct LanguageTests {
         #expect(lines(of: files) { line in notes.contains { Words.contains($0, in: line) } } == [])
     }
 
+    @Test(
+        "type and file names use the terms of the glossary",
+        arguments: [
+            "Answer", "Book", "Desk", "Entrance", "Flaw", "Folder", "Keeper", "Lane", "Proof", "Refusal", "Shelf",
+            "Surroundings",
+        ]
+    )
+    func namesUseStandardTerms(word: String) {
+        // RFC 1035 calls the records of a DNS response answers.
+        let files = (tree.sources + tree.tests).filter { word != "Answer" || !$0.target.hasPrefix("Discovery") }
+        #expect(files.map(\.path).filter { $0.contains(word) } == [])
+        let keywords: Set<Substring> = ["actor", "class", "enum", "protocol", "struct", "typealias"]
+        let declarations = lines(of: files.filter { Words.mayContain(word, in: $0.text) }) { line in
+            let words = line.split(separator: " ")
+            return zip(words, words.dropFirst()).contains { keywords.contains($0) && $1.contains(word) }
+        }
+        #expect(declarations == [])
+    }
+
     private func lines(of files: [SourceTree.File], where isWrong: (String) -> Bool) -> [String] {
         files.flatMap { file in
             file.text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
